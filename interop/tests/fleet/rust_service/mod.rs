@@ -68,6 +68,9 @@ fn deploy_and_delete(mut service: Service<impl Platform>) {
     for n in ALL {
         answer(service.connect(n).unwrap(), "GET /health HTTP/1.0\r\n\r\n").unwrap();
     }
+    for n in [service.owner, 2] {
+        assert_eq!(service.run_line_of_guide(n), service.count.to_string());
+    }
 
     // The singleton is on another host at the first step, and on the stopping one at the second.
     for n in [2, 1, 3] {
@@ -272,6 +275,17 @@ impl<P: Platform> Service<P> {
 
     fn visit(&self, n: u8, name: &str) -> io::Result<String> {
         visit(self.connect(n)?, name)
+    }
+
+    /// Runs the guide's call of the counter on a host, where port 9370 needs no tunnel.
+    fn run_line_of_guide(&self, n: u8) -> String {
+        let guide = read_lossy(&workspace::root().join("docs/guides/rust-services.md"));
+        let line = guide.lines().find(|it| it.starts_with("trunkline rpc "));
+        let script = format!("trunkline() {{ \"$BINARY\" \"$@\"; }}; {}", line.unwrap());
+        let mut shell = self.platform.program(n, "sh".as_ref());
+        shell.args(["-c", &script]).env("NODE", &self.names[&n]);
+        let output = run(shell.env("BINARY", workspace::trunkline())).unwrap();
+        output.trim_end().to_owned()
     }
 
     fn until_whole(&self) {
