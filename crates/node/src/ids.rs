@@ -3,7 +3,7 @@
 use trunkline_etf::{Atom, Pid, Reference};
 use trunkline_proto::{Creation, NodeName};
 
-/// The process that everything spawned from here has as its group leader.
+/// The group leader that drops the output of processes spawned from here.
 pub(crate) const GROUP_LEADER: u64 = 1;
 
 /// Calls that no process makes come from these pids. There are several because everything that one

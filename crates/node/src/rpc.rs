@@ -19,8 +19,9 @@ use crate::{Exception, Message, Node, SendError, SpawnError};
 
 impl Node {
     /// Calls a function on another node and waits for its value, at most `limit`: `erpc:call/5`
-    /// by way of SPAWN_REQUEST, or the old `rex` where that is not offered. What the function
-    /// prints is dropped. After a timeout the call may still run there.
+    /// by way of SPAWN_REQUEST, or the old `rex` where that is not offered. That node shows what
+    /// the function and its processes log and print, as with `erl_call`. After a timeout the call
+    /// may still run there.
     /// A node that [serves calls](Self::serve_calls) can also call itself.
     ///
     /// # Errors
@@ -33,20 +34,34 @@ impl Node {
         args: Vec<Term>,
         limit: Duration,
     ) -> Result<Term, RpcError> {
-        self.erpc_with(node, [module, function], args, limit, vec![])
+        self.erpc_as(node, [module, function], args, limit, vec![], Output::Shown)
             .await
     }
 
-    /// As [`erpc`](Self::erpc), with further options of `spawn_opt/4` for the process that runs the
-    /// call. For Trunkline's own crates.
+    /// As [`erpc`](Self::erpc), but what the call logs and prints is dropped, so that the
+    /// application doesn't notice it. `options` are further options of `spawn_opt/4` for the
+    /// process that runs the call. For Trunkline's own crates.
     #[doc(hidden)]
     pub async fn erpc_with(
         &self,
         node: &NodeName,
-        [module, function]: [&str; 2],
+        name: [&str; 2],
         args: Vec<Term>,
         limit: Duration,
         options: Vec<Term>,
+    ) -> Result<Term, RpcError> {
+        self.erpc_as(node, name, args, limit, options, Output::Dropped)
+            .await
+    }
+
+    async fn erpc_as(
+        &self,
+        node: &NodeName,
+        name @ [module, function]: [&str; 2],
+        args: Vec<Term>,
+        limit: Duration,
+        options: Vec<Term>,
+        output: Output,
     ) -> Result<Term, RpcError> {
         let router = &self.router;
         let from = self.router.processes.caller();
@@ -56,9 +71,9 @@ impl Node {
             }
             let connection = router.connection_for(&atom_of(node), &from).await?;
             if connection.info.flags.contains(Flags::SPAWN) {
-                call(router, connection, from, module, function, args, options).await
+                call(router, connection, from, name, args, options, output).await
             } else {
-                call_by_rex(router, connection, from, module, function, args).await
+                call_by_rex(router, connection, from, name, args, output).await
             }
         };
         let answer = timeout(limit, answer).await;
@@ -80,6 +95,17 @@ impl Node {
     pub fn leave_warnings_to_engine(&self) {
         self.router.leave_warnings_to_engine();
     }
+}
+
+/// What becomes of a call's log events and prints. OTP's default handler shows an event only on
+/// the node of the process's group leader, which the processes that it starts inherit.
+#[derive(Clone, Copy)]
+enum Output {
+    /// The group leader is on the peer, so its own formats and overload protection apply. That
+    /// also holds for a task that outlives the connection.
+    Shown,
+    /// The group leader is on this node, which has no `logger_proxy`.
+    Dropped,
 }
 
 async fn call_here(
@@ -117,10 +143,10 @@ pub(crate) async fn follow_tick_time(router: Arc<Router>, connection: Arc<Connec
         &router,
         asked,
         from,
-        "net_kernel",
-        "get_net_ticktime",
+        ["net_kernel", "get_net_ticktime"],
         vec![],
         vec![],
+        Output::Dropped,
     );
     match timeout(TICK_TIME_LIMIT, answer).await {
         Ok(Ok(answer)) => {
@@ -150,10 +176,10 @@ async fn leads_tick_time(router: &Arc<Router>, connection: &Arc<Connection>, sec
         router,
         asked,
         from,
-        "trunkline",
-        "follows_tick_time",
+        ["trunkline", "follows_tick_time"],
         vec![],
         vec![],
+        Output::Dropped,
     );
     matches!(timeout(TICK_TIME_LIMIT, follows).await, Ok(Ok(answer)) if answer.is_atom("true"))
 }
@@ -168,11 +194,15 @@ async fn call(
     router: &Arc<Router>,
     connection: Arc<Connection>,
     from: Pid,
-    module: &str,
-    function: &str,
+    [module, function]: [&str; 2],
     args: Vec<Term>,
     mut options: Vec<Term>,
+    output: Output,
 ) -> Result<Term, RpcError> {
+    let group_leader = match output {
+        Output::Shown => init_of(&connection),
+        Output::Dropped => router.processes.group_leader(),
+    };
     let name = |name| Atom::new(name).map_err(|_| SendError::BadName);
     let mut pending = Pending::new(router, Some(connection), from);
     let id = pending.reference.clone();
@@ -183,7 +213,7 @@ async fn call(
         Term::list(args),
     ];
     options.push(atom!("monitor").into());
-    let called = pending.spawn("erpc", "execute_call", args, options);
+    let called = pending.spawn("erpc", "execute_call", args, options, group_leader);
     pending.monitored = Some(called.await?.into());
     loop {
         if let Ok(Message::Exit { reason, .. }) = pending.next().await {
@@ -192,22 +222,36 @@ async fn call(
     }
 }
 
+/// The peer's `init`, which is always `<0.0.0>`. It forwards I/O requests to `user`.
+fn init_of(connection: &Connection) -> Pid {
+    Pid {
+        node: connection.node.clone(),
+        id: 0,
+        serial: 0,
+        creation: connection.info.creation.0,
+    }
+}
+
 /// `rpc:call/4` as before OTP 23: a call of the server `rex`.
 async fn call_by_rex(
     router: &Arc<Router>,
     connection: Arc<Connection>,
     from: Pid,
-    module: &str,
-    function: &str,
+    [module, function]: [&str; 2],
     args: Vec<Term>,
+    output: Output,
 ) -> Result<Term, RpcError> {
+    let group_leader = match output {
+        Output::Shown => atom!("user").into(),
+        Output::Dropped => router.processes.group_leader().into(),
+    };
     let name = |name| Atom::new(name).map_err(|_| SendError::BadName);
     let request = Term::tuple([
         atom!("call").into(),
         name(module)?.into(),
         name(function)?.into(),
         Term::list(args),
-        router.processes.group_leader().into(),
+        group_leader,
     ]);
 
     let rex = atom!("rex").into();

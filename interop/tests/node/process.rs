@@ -102,7 +102,7 @@ async fn calls_return_values_and_errors() -> Result<()> {
         .erpc(&pair.peer(), "timer", "sleep", vec![60_000.into()], late)
         .await;
     assert_eq!(slept, Err(RpcError::Timeout));
-    // The node accepts the call's output, so that the call returns.
+    // The peer's `init` passes the call's output on, so that the call returns.
     let printed = pair
         .erpc("io", "format", vec![Term::string("hello~n")])
         .await;

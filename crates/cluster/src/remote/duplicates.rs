@@ -93,7 +93,13 @@ async fn process(probing: &ProbeConfig, target: &Target) -> Result<[Option<Term>
 
     let ask = async |module, function| {
         match caller
-            .erpc(&target.name, module, function, vec![], probing.timeout)
+            .erpc_with(
+                &target.name,
+                [module, function],
+                vec![],
+                probing.timeout,
+                vec![],
+            )
             .await
         {
             Ok(answer) => Ok(Some(answer)),

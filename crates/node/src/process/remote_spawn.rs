@@ -16,7 +16,7 @@ use crate::{Message, SendError};
 impl Process {
     /// Starts a process on another node, linked to this one: `spawn_link(Node, M, F, Args)`. It
     /// ends when this one ends or the connection is lost, and its end is an exit signal here. What
-    /// it prints is dropped.
+    /// it prints or logs is dropped.
     ///
     /// # Errors
     /// Why there is no new process. When this is cancelled the process may come to be; it
@@ -61,8 +61,9 @@ impl Process {
         let me = &self.inner.pid;
         let connection = router.connection_for(&atom_of(node), me).await?;
         let mut pending = Pending::new(router, Some(connection), me.clone());
+        let group_leader = router.processes.group_leader();
         let pid = pending
-            .spawn(module, function, args, vec![option.into()])
+            .spawn(module, function, args, vec![option.into()], group_leader)
             .await?;
         Ok((pid, pending.reference.clone()))
     }
@@ -76,6 +77,7 @@ impl Pending<'_> {
         function: &str,
         args: Vec<Term>,
         options: Vec<Term>,
+        group_leader: Pid,
     ) -> Result<Pid, SpawnError> {
         let offers = |it: &&Arc<Connection>| it.info.flags.contains(Flags::SPAWN);
         let Some(connection) = self.connection.as_ref().filter(offers) else {
@@ -85,7 +87,7 @@ impl Pending<'_> {
         let control = Control::SpawnRequest {
             request: self.reference.clone(),
             from: self.from.clone(),
-            group_leader: self.router.processes.group_leader(),
+            group_leader,
             module: Atom::new(module).map_err(|_| SendError::BadName)?,
             function: Atom::new(function).map_err(|_| SendError::BadName)?,
             arity: u32::try_from(args.len()).unwrap_or(u32::MAX),

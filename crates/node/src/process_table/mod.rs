@@ -116,7 +116,7 @@ impl Processes {
 
     // ---- pids and references ----
 
-    /// The group leader of all processes that this node spawns on other nodes.
+    /// The group leader of the processes that this node spawns on other nodes, except for `erpc`.
     pub(crate) fn group_leader(&self) -> Pid {
         self.id.pid(GROUP_LEADER)
     }

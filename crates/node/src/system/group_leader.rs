@@ -1,4 +1,4 @@
-//! The group leader of all processes that this node spawns on other nodes.
+//! The group leader of the processes that this node spawns on other nodes, except for `Node::erpc`.
 
 use std::sync::Arc;
 

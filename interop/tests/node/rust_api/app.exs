@@ -1,6 +1,15 @@
 defmodule Shop do
   def price!("apples"), do: 40
   def price!(item), do: raise(ArgumentError, "no price for #{item}")
+
+  def complain(text) do
+    IO.puts("printed #{text}")
+    :logger.error("logged #{text}")
+    {:ok, task} = Task.start(fn -> receive(do: (:go -> raise("crashed #{text}"))) end)
+    monitor = Process.monitor(task)
+    send(task, :go)
+    receive(do: ({:DOWN, ^monitor, _, _, _} -> true))
+  end
 end
 
 defmodule Shop.Stock do

@@ -1,6 +1,7 @@
 //! Errors say what went wrong.
 
 use trunkline::{Error, Node, Term, Topology, atom, term};
+use trunkline_interop::wait;
 
 use crate::rust_api::{App, LIMIT};
 
@@ -37,6 +38,28 @@ pub(crate) async fn exceptions_are_text(app: &App, node: &Node) {
         "(RuntimeError) boom · in Counter.handle_call/3",
     );
     says(crash().await, "no process :crasher on app@127.0.0.1");
+}
+
+pub(crate) async fn peer_shows_the_log_of_an_erpc_but_not_of_our_own_calls(app: &App, node: &Node) {
+    app.run("{:ok, _} = Application.ensure_all_started(:logger)");
+    let name @ [module, function] = ["Elixir.Shop", "complain"];
+    let args = vec![term!("by the agent")];
+    let own = node.core().erpc_with(&app.name, name, args, LIMIT, vec![]);
+    own.await.unwrap();
+    let call = node.erpc::<bool>(&app.name, module, function, ("by a user",), LIMIT);
+    call.await.unwrap();
+
+    for what in ["printed", "logged", "crashed"] {
+        let line = format!("{what} by a user");
+        wait::until(&line, LIMIT, || app.otp.output().find(&line));
+    }
+    let output = app.otp.output();
+    // Elixir 1.14 also shows the events of a process whose group leader is on another node.
+    let hidden = match app.run(r#"Version.match?(System.version(), ">= 1.15.0")"#) == "true" {
+        true => "by the agent",
+        false => "printed by the agent",
+    };
+    assert!(!output.contains(hidden), "{output}");
 }
 
 pub(crate) fn exports_check_their_arguments(app: &App, node: &Node) {

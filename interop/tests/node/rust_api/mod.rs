@@ -35,6 +35,7 @@ async fn rust_api_works_with_elixir() {
     order::call_follows_a_large_cast(&app, &node).await;
     order::large_reply_precedes_the_exit(&app, &node).await;
     errors::exceptions_are_text(&app, &node).await;
+    errors::peer_shows_the_log_of_an_erpc_but_not_of_our_own_calls(&app, &node).await;
     errors::exports_check_their_arguments(&app, &node);
     elixir_types::values_survive_a_round_trip(&app).await;
     errors::wrong_cookie_is_named(&app).await;

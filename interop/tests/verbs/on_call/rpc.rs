@@ -44,7 +44,8 @@ fn expressions_are_evaluated_and_mistakes_explained() -> Result<()> {
             0,
             "{-1.5,97,#{'A' => [a|b]}}\n",
         ),
-        ("io:format(\"dropped\")", 0, "ok\n"),
+        ("io:format(\"printed there\")", 0, "ok\n"),
+        ("logger:error(\"logged there\")", 0, "ok\n"),
         (
             "lists:sum(a)",
             1,
@@ -63,6 +64,9 @@ fn expressions_are_evaluated_and_mistakes_explained() -> Result<()> {
             said.code == code && shown.starts_with(expected),
             "{text}: {said:?}"
         );
+    }
+    for text in ["printed there", "logged there"] {
+        wait::until(text, PATIENCE, || otp.output().find(text));
     }
     let late = say(&[
         "--timeout",

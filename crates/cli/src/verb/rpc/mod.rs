@@ -30,7 +30,7 @@ pub(crate) struct Args {
     #[arg(long)]
     elixir: bool,
     /// Call 'module:function(Literals)' without the node's evaluator, as erl_call does: also for
-    /// Rust nodes. What it prints is dropped, and a timeout doesn't end it
+    /// Rust nodes. The node shows what it logs or prints, and a timeout doesn't end it
     #[arg(long, conflicts_with = "elixir")]
     direct: bool,
     /// Run it on all nodes that the first one sees, too. Rust nodes that can't run it are skipped

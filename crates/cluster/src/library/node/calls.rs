@@ -110,7 +110,8 @@ impl Node {
     /// `:erpc.call/5`. `args` is a tuple, such as `()`, `(a,)` or `(a, b)`, or a list of the
     /// arguments. Elixir's modules have a prefix: `"Elixir.Enum"`.
     ///
-    /// The request can overtake a large message that was sent before it.
+    /// The request can overtake a large message that was sent before it. What the function and its
+    /// tasks log or print appears on `node`.
     ///
     /// # Errors
     /// If the node can't be reached, or the function fails, takes too long or returns another type.
