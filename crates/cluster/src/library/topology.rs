@@ -76,6 +76,7 @@ impl Topology {
             table.insert(key, value);
         }
         strategies::build(&name, &table, cx)
+            .map(|built| strategies::wait_for_own_machine(built, &table, cx))
             .map(|built| (built, Names::of(&table, &cx.env)))
             .map_err(|error| Error::Invalid(format!("{error} · {}", error.cure())))
     }

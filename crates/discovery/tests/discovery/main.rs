@@ -22,6 +22,7 @@ mod erlang_hosts;
 mod federation;
 mod fly;
 mod fly_scaling;
+mod fly_start;
 mod gce;
 mod gossip;
 mod hashicorp;

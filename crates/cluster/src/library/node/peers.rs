@@ -54,6 +54,8 @@ impl Node {
     /// connected, has been tried once, or is on a host that doesn't answer. So the first node of a
     /// cluster goes on as soon as it has the list. After 5 s this logs a warning and returns, and
     /// the node keeps connecting. Further calls return at once, until the next `join`.
+    ///
+    /// On Fly.io a topology of the node's own app first waits up to 3 s for DNS to list this machine.
     pub async fn wait_for_first_round(&self) {
         let waited = lock(&self.shared.waited).clone();
         if waited.is_cancelled() {

@@ -72,7 +72,7 @@ pub(super) fn machine(id: &str, app: &str) -> String {
 pub(super) const INSTANCES: &str = "_instances.internal";
 
 /// The app in a name: the part before `.internal`.
-pub(super) fn app_of(query: &str) -> Option<&str> {
+pub(crate) fn app_of(query: &str) -> Option<&str> {
     let query = query.strip_suffix('.').unwrap_or(query);
     let before = query.strip_suffix(INTERNAL)?;
     let app = before.rsplit('.').next().unwrap_or(before);

@@ -19,6 +19,7 @@ use crate::polling::Polling;
 use crate::source::BuiltSource;
 use config::{Checked, Config};
 use domains::Wanted;
+pub(super) use domains::app_of;
 use machines::Machines;
 use question::{Naming, Own, Question};
 
@@ -85,7 +86,7 @@ fn build(place: &Place<'_>, table: &Table, cx: &BuildCx) -> Result<Sources, Conf
     for (nth, wanted) in wanted.into_iter().enumerate() {
         let id = format!("{}/{}", place.topology, wanted.names.join(","));
         // Each of several queries may be for another app.
-        let asked = wanted.names.first().and_then(|name| domains::app_of(name));
+        let asked = wanted.names.first().and_then(|name| app_of(name));
         let other = asked.filter(|asked| config.app.is_none() && Some(*asked) != app.as_deref());
         let question = Question {
             naming: Naming::new(place.path, &config, other.or(app.as_deref()), cx)?,

@@ -4,6 +4,7 @@
 //! `kit` and `config` lie below the strategies and know none of them.
 
 mod names;
+pub(super) mod own_machine;
 #[cfg(feature = "http-client")]
 pub mod provider;
 pub mod references;
