@@ -44,6 +44,17 @@ pub fn find<'a>(peer: &NodeName, reason: &'a Reason) -> Option<&'a str> {
     names.find(|name| first_word(name) == Some(app) && is_other(name))
 }
 
+/// Whether `peer` is called `<app>`, and its Fly Machine runs `<app>-<release>`.
+pub(crate) fn lacks_release(peer: &NodeName, reason: &Reason) -> bool {
+    let Reason::NotRegistered { alive, registered } = reason else {
+        return false;
+    };
+    let mut names = registered.split(',').map(str::trim);
+    peer.ip().is_some_and(is_on_fly)
+        && !involves_runner(reason)
+        && names.any(|name| name != alive && extends(name, alive))
+}
+
 /// Whether `peer` only stands for a machine whose node has another name, and is not kept apart:
 /// that node is connected, or [a runner is involved](involves_runner).
 pub fn is_placeholder(

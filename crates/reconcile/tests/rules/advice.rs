@@ -66,6 +66,31 @@ fn only_a_name_of_one_machine_without_the_tag_is_a_lasting_fault() {
     }
 }
 
+#[test]
+fn basename_without_the_image_on_fly_gets_the_advice_to_learn() {
+    for (peer, registered, offers) in [
+        ("shop@fdaa::2", "shop-01H", true),
+        ("my-shop@fdaa::2", "rem-1a2b-my-shop, my-shop-01H", true),
+        ("shop@fdaa::2", "", false),
+        ("shop@fdaa::2", "shopping-01H", false),
+        ("shop@fdaa::2", "shop-flame-0123456789abcdef0123", false),
+        ("shop@10.0.0.2", "shop-01H", false),
+    ] {
+        let peer: NodeName = peer.parse().unwrap();
+        let reason = Reason::NotRegistered {
+            alive: peer.alive().into(),
+            registered: registered.into(),
+        };
+        let advice = Host::default().advice(&peer, &reason);
+        assert_eq!(advice.is_some(), offers, "{peer}: {registered}");
+        if let Some(advice) = advice {
+            assert_eq!((advice.code, advice.is_lasting), ("not_registered", true));
+            let cure = advice.cure;
+            assert!(cure.contains("set node_basename = \"learn\""), "{cure}");
+        }
+    }
+}
+
 /// `text · cure` for a peer whose EPMD doesn't answer. Our own Droplet is in `fra1` and the VPC `a`.
 fn unreached(peer: &str, refused: bool, labels: &[(&str, &str)]) -> String {
     let droplet = |labels: &[(&str, &str)]| {
