@@ -13,6 +13,7 @@ use crate::evidence::OWN_ENTRY_UNSEEN;
 
 const AWAITED_EPMD: &str = ": its EPMD has not answered yet";
 const EMPTY_EPMD: &str = "its EPMD knows no node; start a node there";
+const OTHER_APP: &str = "this machine is of the app";
 const POLLS_INSTEAD: &str = "changes are seen every";
 const BEFORE_FIX: &str = " · ";
 
@@ -49,18 +50,24 @@ pub fn empty_epmd(host: &str) -> String {
     format!("{host}: {EMPTY_EPMD}")
 }
 
+/// For a Fly Machine of the app `here` whose source lists another `app`.
+pub fn other_app(here: &str, app: &str) -> String {
+    format!("{OTHER_APP} {here}, not of {app}: it connects to the others, they need not know it")
+}
+
 /// For a source that polls because it may not watch.
 pub fn polls_instead(interval: Duration, why: impl Display, fix: &str) -> String {
     let every = interval.as_secs_f32();
     format!("{POLLS_INSTEAD} {every} s, not at once, because {why}: {fix}")
 }
 
-/// Whether only the status shows the note. A new entry or host may take a moment, polling is no
-/// fault, and the log has told how the node of an empty EPMD went.
+/// Whether only the status shows the note. A new entry or host may take a moment, polling and
+/// joining another app are no faults, and the log has told how the node of an empty EPMD went.
 pub(crate) fn is_only_for_status(note: &str) -> bool {
     note == OWN_ENTRY_UNSEEN
         || note == OWN_ENTRY_UNWRITTEN
         || note.starts_with(POLLS_INSTEAD)
+        || note.starts_with(OTHER_APP)
         || note.ends_with(EMPTY_EPMD)
         || awaited_host(note).is_some()
 }
@@ -95,6 +102,7 @@ mod tests {
             (awaited_epmd("fdaa::2"), Some("fdaa::2")),
             (empty_epmd("fdaa::2"), None),
             (polls, None),
+            (other_app("prices", "shop"), None),
         ] {
             assert!(is_only_for_status(&note), "{note}");
             assert_eq!(awaited_host(&note), awaited);

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use toml::Table;
+use trunkline_reconcile::advice::notes;
 
 use super::domains::{app_of, is_label};
 use crate::config::{ConfigError, Millis};
@@ -207,10 +208,7 @@ pub(super) fn outside(checked: &Checked, env: &Env) -> Option<String> {
     let config = &checked.config;
     let app = checked.app.as_deref();
     if let (Some(app), Some(here)) = (app, env.text("FLY_APP_NAME").filter(|h| Some(*h) != app)) {
-        return Some(format!(
-            "this machine is of the app {here}, not of {app}: it connects to the others, they need \
-             not know it"
-        ));
+        return Some(notes::other_app(here, app));
     }
     let region = env
         .text("FLY_REGION")
