@@ -5,6 +5,7 @@ mod bad_days;
 mod far_peers;
 mod first_day;
 mod joint_return;
+mod on_fly;
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
