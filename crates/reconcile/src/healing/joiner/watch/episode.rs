@@ -17,8 +17,8 @@ pub(super) struct Episode {
     pub(super) lost: BTreeMap<NodeName, Option<Creation>>,
     /// The members whose link has answered each knock.
     pub(super) side: BTreeSet<NodeName>,
-    /// Whether our node, or one that answers it, shares a database. `None` until they have said.
-    pub(super) has_database: Option<bool>,
+    /// Whether our node, or one that answers it, shares a database.
+    pub(super) database: Database,
     /// The missed members that have said that they have links, but none to our node.
     pub(super) unlinked: BTreeSet<NodeName>,
 }
@@ -34,14 +34,33 @@ pub(super) struct Missed {
     last: Option<Instant>,
     /// When the first of these steps began. A restart of the counts doesn't move it.
     pub(super) since: Option<Instant>,
-    /// Whether it is a member of a database. `None` until the members have said so.
-    pub(super) is_needed: Option<bool>,
+    /// Whether it is a member of a database.
+    pub(super) database: Database,
+}
+
+/// What the members have said about a shared Mnesia, Ra or Khepri database.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) enum Database {
+    #[default]
+    Unknown,
+    NotShared,
+    Shared,
+}
+
+impl Database {
+    /// A later answer takes nothing back, because it may lack the node that knew.
+    pub(super) fn learn(&mut self, is_shared: bool) {
+        *self = match is_shared || *self == Self::Shared {
+            true => Self::Shared,
+            false => Self::NotShared,
+        };
+    }
 }
 
 impl Episode {
     pub(super) fn lacks_databases(&self) -> bool {
-        let is_unknown = |it: &Missed| it.count > 0 && it.is_needed.is_none();
-        self.has_database.is_none() || self.missed.values().any(is_unknown)
+        let is_unknown = |it: &Missed| it.count > 0 && it.database == Database::Unknown;
+        self.database == Database::Unknown || self.missed.values().any(is_unknown)
     }
 
     pub(super) fn count_again(&mut self) {

@@ -11,6 +11,7 @@
 //! |---|---|
 //! | `knock` | what the reports of one knock mean |
 //! | `episode` | how long a member has been silent |
+//! | `verdict` | whether a silent member is dropped |
 //! | `stale_links` | whether our side was dropped, and must leave before it joins again |
 //! | `times` | each time and limit, and their order |
 //!
@@ -20,6 +21,7 @@ mod episode;
 mod knock;
 mod stale_links;
 pub mod times;
+mod verdict;
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
@@ -27,15 +29,13 @@ use core::time::Duration;
 
 use trunkline_proto::{Creation, Instant, NodeName};
 
-use super::{Job, Outcome, Verdict};
+use super::{Job, Outcome};
 use crate::healing::Listing;
 use crate::healing::times::later;
-use episode::{Episode, Missed};
+use episode::{Database, Episode, Missed};
 pub use knock::{Knock, Report, Seen, Sign};
-use times::{DRAINING, FORMING, KNOCK, PAUSED, STEP_LATE, STEP_LIMIT, WITNESSED_STEP_LIMIT};
-
-/// A departed member is due after this many misses in a row. The first one has no witnesses.
-const MISSES: u32 = 2;
+use times::{FORMING, KNOCK, PAUSED, STEP_LATE, STEP_LIMIT, WITNESSED_STEP_LIMIT};
+use verdict::Evidence;
 
 /// An episode ends after this many steps without a miss.
 const WARY: u8 = 3;
@@ -96,7 +96,8 @@ impl Watch {
     /// The missed members that neither our node nor a witness reaches, and that share no database.
     pub(super) fn unreached(&self) -> impl Iterator<Item = &NodeName> {
         let missed = self.episode.iter().flat_map(|it| &it.missed);
-        let unreached = missed.filter(|(_, it)| it.since.is_some() && it.is_needed == Some(false));
+        let unreached =
+            missed.filter(|(_, it)| it.since.is_some() && it.database == Database::NotShared);
         unreached.map(|(node, _)| node)
     }
 
@@ -312,55 +313,33 @@ impl Watch {
         self.ask_if_dropped(scene, &knocks);
         if has_miss && step.is_wary && knocks.len() == step.nodes.len() {
             knocks.retain(|_, knock| is_miss(knock));
-            self.judge(scene, knocks);
+            self.judge(scene, &knocks);
         }
     }
 
-    /// `needed` are the members of all databases. A later answer takes none back, because it may
-    /// lack the node that knew.
+    /// `needed` are the members of all databases.
     fn databases_read(&mut self, needed: &BTreeSet<NodeName>) {
         if let Some(episode) = &mut self.episode {
-            episode.has_database = episode.has_database.max(Some(!needed.is_empty()));
+            episode.database.learn(!needed.is_empty());
             for (node, missed) in &mut episode.missed {
-                missed.is_needed = missed.is_needed.max(Some(needed.contains(node)));
+                missed.database.learn(needed.contains(node));
             }
         }
     }
 
-    /// Drops all of `silent`, or none. So hosts that were cut off together keep their own links,
-    /// and an agent that is cut off drops no node, because the listed members are not due.
-    fn judge(&mut self, scene: Scene<'_>, silent: BTreeMap<NodeName, Knock>) {
-        let members = BTreeSet::from_iter(scene.members().cloned());
-        // Two halves reach their verdicts at different times, and neither may leave.
-        let are_few = silent.len().saturating_mul(2) <= members.len() || members.len() == 1;
-        let dead_after = self.dead_after.filter(|_| are_few);
-        let draining = &self.draining;
+    /// Drops all of `silent`, or none.
+    fn judge(&mut self, scene: Scene<'_>, silent: &BTreeMap<NodeName, Knock>) {
         let Some(episode) = &mut self.episode else {
             return;
         };
-
-        let verdict = |(node, knock): (&NodeName, &Knock)| {
-            let missed = episode
-                .missed
-                .get(node)
-                .filter(|_| members.contains(node))?;
-            let is_listed = !scene.listing.departed.contains(node);
-            // Without a witness a broken path looks like a dead host.
-            let is_sure = *knock == Knock::Missed { is_confirmed: true }
-                || silent.len() == scene.links.len() && *knock != Knock::Witness;
-            let is_gone = !draining.contains(node) || missed.silence >= DRAINING;
-            let is_over = dead_after.is_some_and(|it| missed.silence >= it);
-            let is_due = missed.count >= MISSES && (is_over || !is_listed && is_gone);
-            // To a database a dropped member is a partition, which may need an operator (ADR 3).
-            let is_free = missed.is_needed == Some(false);
-
-            let verdict = Verdict {
-                is_listed,
-                silent_for: scene.now.saturating_since(missed.since?),
-            };
-            (is_sure && is_due && is_free).then(|| (node.clone(), verdict))
+        let evidence = Evidence {
+            scene,
+            episode,
+            silent,
+            draining: &self.draining,
+            dead_after: self.dead_after,
         };
-        let Some(dead) = silent.iter().map(verdict).collect() else {
+        let Some(dead) = evidence.verdicts() else {
             return;
         };
 

@@ -13,7 +13,7 @@ use alloc::vec::Vec;
 
 use trunkline_proto::{Creation, NodeName};
 
-use super::{Episode, Job, Knock, Scene, Watch};
+use super::{Database, Episode, Job, Knock, Scene, Watch};
 
 /// This many missed members are asked at once. Two must agree, and one may be frozen.
 const ASKED: usize = 3;
@@ -139,7 +139,7 @@ impl Watch {
         };
         let rest = scene.links.iter().filter(is_heard).count();
         let rest = rest.saturating_add(1);
-        let may_leave = !episode.missed.is_empty() && episode.has_database == Some(false);
+        let may_leave = !episode.missed.is_empty() && episode.database == Database::NotShared;
         (missed > rest && may_leave).then_some(episode)
     }
 

@@ -1,0 +1,98 @@
+//! Decides whether a silent member is dropped.
+
+use alloc::collections::{BTreeMap, BTreeSet};
+use core::time::Duration;
+
+use trunkline_proto::NodeName;
+
+use super::episode::{Database, Episode, Missed};
+use super::times::DRAINING;
+use super::{Knock, Scene};
+use crate::healing::joiner::Verdict;
+
+/// A member is due after this many misses in a row. The first one has no witnesses.
+const MISSES: u32 = 2;
+
+/// What one step of an episode has found.
+pub(super) struct Evidence<'a> {
+    pub(super) scene: Scene<'a>,
+    pub(super) episode: &'a Episode,
+    /// The linked nodes that have not answered our node.
+    pub(super) silent: &'a BTreeMap<NodeName, Knock>,
+    /// The departed members that have answered a knock since they departed.
+    pub(super) draining: &'a BTreeSet<NodeName>,
+    pub(super) dead_after: Option<Duration>,
+}
+
+/// What the sources say about a member.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Standing {
+    Listed,
+    /// It has departed, and has answered since.
+    Draining,
+    /// It has departed, and has been silent since.
+    Departed,
+}
+
+impl Evidence<'_> {
+    /// The verdicts on all silent nodes, or `None` if one of them must stay. So hosts that were cut
+    /// off together keep their own links, and an agent that is cut off drops no node, because the
+    /// listed members are not due.
+    pub(super) fn verdicts(&self) -> Option<BTreeMap<NodeName, Verdict>> {
+        let members = BTreeSet::from_iter(self.scene.members());
+        let dead_after = self.dead_after.filter(|_| self.are_few(members.len()));
+        let verdict = |(node, knock): (&NodeName, &Knock)| {
+            let missed = self.episode.missed.get(node)?;
+            let standing = self.standing(node);
+            let is_dead = members.contains(node)
+                && self.is_unreachable(*knock)
+                && is_due(missed, standing, dead_after)
+                // To a database a dropped member is a partition, which may need an operator (ADR 3).
+                && missed.database == Database::NotShared;
+
+            let verdict = Verdict {
+                is_listed: standing == Standing::Listed,
+                silent_for: self.scene.now.saturating_since(missed.since?),
+            };
+            is_dead.then(|| (node.clone(), verdict))
+        };
+        self.silent.iter().map(verdict).collect()
+    }
+
+    /// Whether `dead_after` applies. Two halves reach their verdicts at different times, and neither
+    /// may leave.
+    fn are_few(&self, members: usize) -> bool {
+        self.silent.len().saturating_mul(2) <= members || members == 1
+    }
+
+    fn standing(&self, node: &NodeName) -> Standing {
+        if !self.scene.listing.departed.contains(node) {
+            Standing::Listed
+        } else if self.draining.contains(node) {
+            Standing::Draining
+        } else {
+            Standing::Departed
+        }
+    }
+
+    /// Without a witness a broken path looks like a dead host. So a miss needs a witness, unless no
+    /// node is left to be one.
+    fn is_unreachable(&self, knock: Knock) -> bool {
+        let lacks_witnesses = self.silent.len() == self.scene.links.len();
+        match knock {
+            Knock::Missed { is_confirmed } => is_confirmed || lacks_witnesses,
+            Knock::Link | Knock::Host | Knock::Witness => false,
+        }
+    }
+}
+
+/// Whether the member has been silent for long enough.
+fn is_due(missed: &Missed, standing: Standing, dead_after: Option<Duration>) -> bool {
+    let has_outlasted = |limit| missed.silence >= limit;
+    let is_gone = match standing {
+        Standing::Listed => false,
+        Standing::Draining => has_outlasted(DRAINING),
+        Standing::Departed => true,
+    };
+    missed.count >= MISSES && (is_gone || dead_after.is_some_and(has_outlasted))
+}
