@@ -18,7 +18,7 @@ use trunkline_proto::NodeName;
 use super::facts::{Facts, HUGE_MAILBOX, MAX_SCANNED};
 use super::links::verdict::Silence;
 use super::load::Load;
-use super::member::{Member, RustNode, missing};
+use super::member::{Kind, Member, RustNode, missing};
 use super::way::{Session, Way, first_answer};
 
 /// Locks, syncs and missing connections are normal while nodes join. They are reported when they
@@ -94,8 +94,8 @@ impl Cluster {
         self.extend(sessions).await;
         self.missing.retain(|pair| missing.contains(pair));
         for (node, member) in &mut self.members {
-            let before = first.get(node).and_then(|it| it.facts.as_ref().ok());
-            if let Ok(now) = &mut member.facts {
+            let before = first.get(node).and_then(Member::facts);
+            if let Kind::Beam(now) = &mut member.kind {
                 now.keep_lasting(before);
             }
         }
@@ -124,25 +124,26 @@ impl Cluster {
     }
 
     pub(super) fn is_foreign(&self, node: &NodeName) -> bool {
-        self.members.get(node).is_some_and(|it| it.is_foreign)
+        let member = self.members.get(node);
+        member.is_some_and(|it| matches!(it.kind, Kind::Foreign))
     }
 
     /// What `node` has said about itself, if it is a BEAM node and has answered.
     pub(super) fn facts(&self, node: &NodeName) -> Option<&Facts> {
-        self.members.get(node)?.facts.as_ref().ok()
+        self.members.get(node)?.facts()
     }
 
     /// The members that have answered.
     pub(super) fn answers(&self) -> impl Iterator<Item = (&NodeName, &Facts)> {
         let members = self.members.iter();
-        members.filter_map(|(node, member)| Some((node, member.facts.as_ref().ok()?)))
+        members.filter_map(|(node, member)| Some((node, member.facts()?)))
     }
 
     /// The members that have answered, in groups without a connection between them.
     pub(super) fn partitions(&self) -> Vec<Vec<(&NodeName, &Facts)>> {
         let mut partitions = BTreeMap::<_, Vec<_>>::new();
         for (node, member) in &self.members {
-            if let Ok(facts) = &member.facts {
+            if let Some(facts) = member.facts() {
                 partitions
                     .entry(member.partition)
                     .or_default()
@@ -194,7 +195,7 @@ impl Cluster {
         for (node, tried) in &tried {
             let is_near_beam = self.answers().any(|(_, it)| it.nodes.contains(node));
             if let Some(member) = self.members.get_mut(node)
-                && tried.has_sent_nothing(&member.facts)
+                && tried.has_sent_nothing(&member.kind)
                 && !is_near_beam
                 && *node != session.peer.node
             {
@@ -209,7 +210,7 @@ impl Cluster {
         let is_listed = |node| self.answers().any(|(_, it)| it.nodes.contains(node));
         let unasked = tried.iter().filter(|(node, tried)| {
             let member = self.members.get(*node);
-            member.is_some_and(|it| tried.has_sent_nothing(&it.facts)) && is_listed(*node)
+            member.is_some_and(|it| tried.has_sent_nothing(&it.kind)) && is_listed(*node)
         });
         unasked.map(|(node, _)| node.clone()).collect()
     }
@@ -289,9 +290,9 @@ impl Cluster {
         });
 
         // The dial may only have been slow.
-        let facts = self.members.get(node).map(|member| &member.facts);
+        let kind = self.members.get(node).map(|member| &member.kind);
         if tried.rounds == 2
-            && matches!(facts, Some(Err(RpcError::Timeout)))
+            && matches!(kind, Some(Kind::Unknown(RpcError::Timeout)))
             && self.way(node).is_none()
         {
             let at = if is_open { 0 } else { ways.len() };
@@ -306,50 +307,44 @@ impl Cluster {
     }
 
     fn add(&mut self, node: NodeName, partition: usize, read: Result<(Way, Read), RpcError>) {
-        let mut rust = None;
         let mut load = None;
         let answer = read.map(|(way, (answer, found))| {
             load = found;
             (way.with_overload(found.is_some()), answer)
         });
 
-        let is_foreign = matches!(answer, Ok((_, Answer::Foreign)));
-        let (facts, links, excuse) = match answer {
+        let timed_out = Kind::Unknown(RpcError::Timeout);
+        let (kind, links, excuse) = match answer {
             Ok((way, Answer::Rust(nodes))) => {
                 let is_hidden = way.route(Duration::ZERO).ends_hidden();
-                rust = Some(RustNode { nodes, is_hidden });
                 self.ways.get_mut().insert(node.clone(), way);
-                (Err(RpcError::NotSupported), Links::new(), None)
+                (
+                    Kind::Rust(RustNode { nodes, is_hidden }),
+                    Links::new(),
+                    None,
+                )
             }
             Ok((way, Answer::Full(facts, links))) => {
                 self.ways.get_mut().insert(node.clone(), way);
-                let facts = facts.map(|it| *it).ok_or(RpcError::NotSupported);
-                (facts, links, None)
+                (facts.map_or(Kind::BeamWithoutEval, Kind::Beam), links, None)
             }
-            Ok((_, Answer::Foreign)) => (Err(RpcError::NotSupported), Links::new(), None),
-            Ok((_, Answer::Alive)) => {
-                (Err(RpcError::Timeout), Links::new(), Some(Silence::OwnPath))
-            }
-            Ok((_, Answer::Overloaded)) => (
-                Err(RpcError::Timeout),
-                Links::new(),
-                Some(Silence::Overloaded),
-            ),
-            Err(why) => (Err(why), Links::new(), None),
+            Ok((_, Answer::Foreign)) => (Kind::Foreign, Links::new(), None),
+            Ok((_, Answer::Alive)) => (timed_out, Links::new(), Some(Silence::OwnPath)),
+            Ok((_, Answer::Overloaded)) => (timed_out, Links::new(), Some(Silence::Overloaded)),
+            Err(RpcError::NotSupported) => (Kind::BeamWithoutEval, Links::new(), None),
+            Err(why) => (Kind::Unknown(why), Links::new(), None),
         };
 
-        if facts.as_ref().is_ok_and(|it| it.is_stopping) {
-            self.draining.insert(node.to_string());
-        }
         let member = Member {
             partition,
-            facts,
-            rust,
-            is_foreign,
+            kind,
             excuse,
             links,
             load,
         };
+        if member.facts().is_some_and(|it| it.is_stopping) {
+            self.draining.insert(node.to_string());
+        }
         self.members.insert(node, member);
     }
 
@@ -386,8 +381,8 @@ struct Tried {
 impl Tried {
     /// A dial that times out counts as a request, because a frozen node doesn't finish the
     /// handshake.
-    fn has_sent_nothing(&self, facts: &Result<Facts, RpcError>) -> bool {
-        self.relays.is_empty() && matches!(facts, Err(RpcError::Disconnected))
+    fn has_sent_nothing(&self, kind: &Kind) -> bool {
+        self.relays.is_empty() && matches!(kind, Kind::Unknown(RpcError::Disconnected))
     }
 }
 
@@ -489,10 +484,10 @@ mod tests {
     #[test]
     fn member_is_unasked_only_without_a_relay_and_without_a_timeout() {
         let mut tried = Tried::default();
-        assert!(tried.has_sent_nothing(&Err(RpcError::Disconnected)));
-        assert!(!tried.has_sent_nothing(&Err(RpcError::Timeout)));
+        assert!(tried.has_sent_nothing(&Kind::Unknown(RpcError::Disconnected)));
+        assert!(!tried.has_sent_nothing(&Kind::Unknown(RpcError::Timeout)));
         tried.relays.insert("a@h".parse().unwrap());
-        assert!(!tried.has_sent_nothing(&Err(RpcError::Disconnected)));
+        assert!(!tried.has_sent_nothing(&Kind::Unknown(RpcError::Disconnected)));
     }
 
     #[test]

@@ -13,16 +13,24 @@ use super::load::Load;
 pub(super) struct Member {
     /// The index of the first session that reaches it.
     pub(super) partition: usize,
-    pub(super) facts: Result<Facts, RpcError>,
-    /// Set for a Rust node, which reports no facts.
-    pub(super) rust: Option<RustNode>,
-    /// It takes no spawn requests, so it is neither a BEAM node nor ours. Pyrlang is an example.
-    pub(super) is_foreign: bool,
+    pub(super) kind: Kind,
     /// Why the facts are missing, if the member is not the cause.
     pub(super) excuse: Option<Silence>,
     pub(super) links: Links,
     /// Set for an overloaded member.
     pub(super) load: Option<Load>,
+}
+
+/// What a member has turned out to be.
+pub(super) enum Kind {
+    Beam(Box<Facts>),
+    /// A BEAM node that can't evaluate Erlang, and so reports no facts.
+    BeamWithoutEval,
+    Rust(RustNode),
+    /// It takes no spawn requests, so it is neither a BEAM node nor ours. Pyrlang is an example.
+    Foreign,
+    /// It has not answered.
+    Unknown(RpcError),
 }
 
 pub(super) struct RustNode {
@@ -34,18 +42,30 @@ pub(super) struct RustNode {
 impl Member {
     /// Whether the member gave no answer. "Can't evaluate Erlang" is an answer.
     pub(super) const fn is_silent(&self) -> bool {
-        !matches!(self.facts, Ok(_) | Err(RpcError::NotSupported))
+        matches!(self.kind, Kind::Unknown(_))
     }
 
-    pub(super) fn is_hidden_rust(&self) -> bool {
-        self.rust.as_ref().is_some_and(|it| it.is_hidden)
+    pub(super) const fn is_rust(&self) -> bool {
+        matches!(self.kind, Kind::Rust(_))
+    }
+
+    pub(super) const fn is_hidden_rust(&self) -> bool {
+        matches!(&self.kind, Kind::Rust(rust) if rust.is_hidden)
+    }
+
+    pub(super) fn facts(&self) -> Option<&Facts> {
+        match &self.kind {
+            Kind::Beam(facts) => Some(facts),
+            _ => None,
+        }
     }
 
     /// The visible peers that the member reported.
     pub(super) fn nodes(&self) -> Option<&BTreeSet<NodeName>> {
-        match &self.facts {
-            Ok(facts) => Some(&facts.nodes),
-            Err(_) => self.rust.as_ref().map(|rust| &rust.nodes),
+        match &self.kind {
+            Kind::Beam(facts) => Some(&facts.nodes),
+            Kind::Rust(rust) => Some(&rust.nodes),
+            _ => None,
         }
     }
 }
@@ -77,9 +97,7 @@ impl Member {
         };
         Self {
             partition,
-            facts: Err(RpcError::NotSupported),
-            rust: Some(rust),
-            is_foreign: false,
+            kind: Kind::Rust(rust),
             excuse: None,
             links: Links::new(),
             load: None,

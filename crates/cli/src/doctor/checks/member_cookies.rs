@@ -152,13 +152,13 @@ pub(super) fn change(exam: &Examination) -> Option<CookieChange> {
 
     for (node, member) in &cluster.members {
         let is_direct = || cluster.way(node).is_some_and(|way| way.relay().is_none());
-        let own = match &member.facts {
-            Ok(facts) => facts.secret_digests.as_ref().map(|it| it.own),
+        let own = match member.facts() {
+            Some(facts) => facts.secret_digests.as_ref().map(|it| it.own),
             // It can't evaluate Erlang, but its handshake has shown the cookie.
-            Err(_) if !member.is_silent() && is_direct() => {
+            None if !member.is_silent() && is_direct() => {
                 Some(if cookies.uses_old(node) { old } else { new })
             }
-            Err(_) => None,
+            None => None,
         };
         let group = match own {
             Some(own) if own == new => &mut change.new,

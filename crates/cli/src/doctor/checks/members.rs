@@ -8,6 +8,7 @@ use crate::doctor::examination::Examination;
 use crate::doctor::finding::{Check, Finding};
 use crate::doctor::links::Survey;
 use crate::doctor::links::verdict::Silence;
+use crate::doctor::member::Kind;
 
 pub(super) const MEMBERS: Check = Check("members");
 
@@ -23,17 +24,20 @@ fn judge(cluster: &Cluster, survey: &Survey) -> Vec<Finding> {
     let mut rust = Vec::new();
     let mut silent = BTreeMap::<_, Vec<_>>::new();
     for (node, member) in &cluster.members {
-        if member.rust.is_some() {
-            rust.push(node);
-            continue;
+        match &member.kind {
+            Kind::Rust(_) => {
+                rust.push(node);
+                continue;
+            }
+            Kind::Beam(_) => {
+                answered.push(node);
+                continue;
+            }
+            Kind::Unknown(why) => tracing::debug!("{node} did not report its state: {why}"),
+            Kind::BeamWithoutEval | Kind::Foreign => {}
         }
-        let Err(why) = &member.facts else {
-            answered.push(node);
-            continue;
-        };
-        tracing::debug!("{node} did not report its state: {why}");
         match survey.silences.get(node) {
-            None if member.is_foreign => foreign.push(node),
+            None if cluster.is_foreign(node) => foreign.push(node),
             None => unable.push(node),
             Some(_) if cluster.is_draining(node) => draining.push(node),
             Some(Silence::Overloaded) => {}
@@ -142,7 +146,7 @@ mod tests {
     fn rust_node_passes_and_another_node_without_an_evaluator_warns() {
         let mut cluster = Cluster::new(BTreeSet::new());
         let beam = Member {
-            rust: None,
+            kind: Kind::BeamWithoutEval,
             ..Member::of_rust(0, &[])
         };
         cluster.members.insert("beam@h".parse().unwrap(), beam);

@@ -65,8 +65,7 @@ fn pairs<'a>(cluster: &Cluster, databases: &'a Databases) -> Vec<(Apart, [Side<'
 }
 
 fn is_connected(cluster: &Cluster, a: &NodeName, b: &NodeName) -> bool {
-    let facts = cluster.members.get(a).map(|member| &member.facts);
-    matches!(facts, Some(Ok(facts)) if facts.nodes.contains(b))
+    cluster.facts(a).is_some_and(|it| it.nodes.contains(b))
 }
 
 /// Names the members that don't run with the others: they may be stopped, silent or cut off.

@@ -131,10 +131,7 @@ fn of_missing_links(cluster: &Cluster, blocked: &Blocked<'_>) -> Option<Finding>
     let [from, to] = cluster.missing.first()?;
     let opts_out = |node: &NodeName| {
         // A Rust node doesn't report `connect_all`, so the other members' setting is used.
-        let is_rust = cluster
-            .members
-            .get(node)
-            .is_some_and(|it| it.rust.is_some());
+        let is_rust = cluster.members.get(node).is_some_and(Member::is_rust);
         let mut answers = cluster.answers();
         answers.any(|(it, facts)| (is_rust || it == node) && facts.connect_all == Some(false))
     };
@@ -180,11 +177,11 @@ fn of_lone_node(cause: Option<Cause<'_>>) -> Finding {
 fn of_rust_nodes(cluster: &Cluster) -> impl Iterator<Item = Vec<&NodeName>> {
     let mut partitions = BTreeMap::<_, Vec<_>>::new();
     for (node, member) in &cluster.members {
-        if member.rust.as_ref().is_some_and(|it| !it.is_hidden) {
+        if member.is_rust() && !member.is_hidden_rust() {
             partitions.entry(member.partition).or_default().push(node);
         }
     }
-    for member in cluster.members.values().filter(|it| it.facts.is_ok()) {
+    for member in cluster.members.values().filter(|it| it.facts().is_some()) {
         partitions.remove(&member.partition);
     }
     partitions.into_values()
@@ -195,12 +192,14 @@ mod tests {
     use std::collections::BTreeSet;
 
     use super::*;
+    use crate::doctor::member::{Kind, RustNode};
 
     #[test]
     fn rust_node_that_is_apart_is_a_partition_unless_it_is_hidden() {
         let codes = |is_hidden| {
             let mut apart = Member::of_rust(1, &[]);
-            apart.rust.as_mut().unwrap().is_hidden = is_hidden;
+            let nodes = BTreeSet::new();
+            apart.kind = Kind::Rust(RustNode { nodes, is_hidden });
             let mut cluster = Cluster::new(BTreeSet::new());
             cluster
                 .members

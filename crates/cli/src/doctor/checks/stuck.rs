@@ -20,7 +20,7 @@ const LINES: usize = 10;
 
 pub(super) async fn check(exam: &Examination) -> Vec<Finding> {
     let cluster = &exam.cluster;
-    let rust = cluster.members.iter().filter(|(_, it)| it.rust.is_some());
+    let rust = cluster.members.iter().filter(|(_, it)| it.is_rust());
     let answers = stream::iter(rust).map(|(node, _)| async move {
         let ask = async |route: Route<'_>| route.call("trunkline", "stuck", vec![]).await;
         findings(node, cluster.ask(node, Duration::ZERO, ask).await)

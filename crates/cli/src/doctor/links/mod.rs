@@ -169,12 +169,7 @@ impl Survey {
 /// Probes all links briefly, and those that look bad until the verdict is clear.
 async fn measure(cluster: &Cluster) -> Ends {
     // A hidden node is a member only if it was named or listed.
-    let is_beam = |node: &&NodeName| {
-        cluster
-            .members
-            .get(*node)
-            .is_some_and(|it| it.rust.is_none())
-    };
+    let is_beam = |node: &&NodeName| cluster.members.get(*node).is_some_and(|it| !it.is_rust());
     let all = cluster.answers().flat_map(|(node, facts)| {
         let hidden = facts.hidden_nodes.iter().filter(is_beam);
         let peers = facts.nodes.iter().chain(hidden);
