@@ -217,7 +217,7 @@ fn slow_stop_is_in_order_and_a_killed_one_is_unfinished() -> Result<()> {
     agent.signal(Signal::KILL);
     hung.signal(Signal::KILL);
     peer.until_told(&[
-        "b@127.0.0.1 began to stop and had not finished after",
+        "b@127.0.0.1 began to stop, and after",
         "when its links closed",
     ]);
     Ok(())
@@ -257,7 +257,7 @@ fn under_exec_a_stop_is_unfinished_if_it_is_killed_before_init_stop() -> Result<
     hung_exec.signal(Signal::KILL);
     hung_exec.wait(PATIENCE);
     peer.end(hung)?;
-    peer.until_told(&[&format!("{hung} began to stop and had not finished after")]);
+    peer.until_told(&[&format!("{hung} began to stop, and after")]);
     peer.end(late)?;
     peer.until_told(&[late, "stopped in order"]);
     Ok(())

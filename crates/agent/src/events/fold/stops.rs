@@ -10,6 +10,9 @@ use crate::events::record::{DISCONNECTED, Kind, LEFT, STOPPED, UNFINISHED};
 /// Older agents record a `leave` and a stop alike.
 const LEFT_OR_STOPPING: &str = "left or began to stop";
 
+/// On a busy host that report can lose to the link's end, although the stop has finished.
+const UNREPORTED: &str = "before its last report";
+
 /// The records until `until` in which peers noted the exit of `node` that caused `loss`. A node
 /// that has left, or that loses further links, has outlived `loss`.
 pub(super) fn exits<'a>(node: &str, loss: &Draft<'_>, until: u64, all: All<'a>) -> Vec<Seen<'a>> {
@@ -48,7 +51,7 @@ pub(super) fn describe(
     let unfinished = with(UNFINISHED).filter(|_| !has_stopped && !has_disconnected);
     let unfinished = unfinished.map(|it| {
         let time = words::time(it.record.ms);
-        format!("{node} began to stop and had not finished after {time}")
+        format!("{node} began to stop, and after {time}")
     });
 
     let exit = exit.map(|it| {
@@ -58,8 +61,13 @@ pub(super) fn describe(
     });
 
     Some(match (unfinished, exit) {
-        (Some(text), Some((how, _))) => ("unfinished_stop", format!("{text}, when it {how}")),
-        (Some(text), None) => ("unfinished_stop", format!("{text}, when its links closed")),
+        (Some(text), Some((how, _))) => {
+            ("unfinished_stop", format!("{text} it {how}, {UNREPORTED}"))
+        }
+        (Some(text), None) => (
+            "unfinished_stop",
+            format!("{text} its links closed, {UNREPORTED}"),
+        ),
         (None, Some((how, true))) if has_disconnected => (
             "crash",
             format!("{node} disconnected itself during a stop, and then {how}"),
@@ -147,16 +155,18 @@ mod tests {
 
     #[test]
     fn stop_is_unfinished_only_if_no_peer_saw_it_finish() {
-        let unfinished = "unfinished_stop: b began to stop and had not finished after 30 s";
+        let unfinished = "unfinished_stop: b began to stop, and after 30 s";
         let codes = [Some(UNFINISHED), Some("")];
         assert_eq!(
             told(codes, None),
-            [format!("{unfinished}, when its links closed; not back")]
+            [format!(
+                "{unfinished} its links closed, before its last report; not back"
+            )]
         );
         assert_eq!(
             told(codes, Some(exit(100_010, "signal 9"))),
             [format!(
-                "{unfinished}, when it ended with signal 9; not back"
+                "{unfinished} it ended with signal 9, before its last report; not back"
             )]
         );
         assert_eq!(
