@@ -37,7 +37,6 @@ const MOVES: [(usize, Way); 8] = [
 ];
 
 #[test]
-#[ignore = "repeats a scenario: cargo xtask test --all repeats"]
 fn hosts_move_from_dns_cluster_to_the_package_and_to_exec_on_the_oldest_elixir() {
     hosts_move(Release::oldest());
 }

@@ -18,10 +18,10 @@ fn waiting_messages_take_little_memory() {
     alone(Builder::new_multi_thread(), async {
         small_messages_take_little_memory().await;
         waiting_messages_keep_no_read_buffers().await;
-        tokio::join!(
-            slow_process_throttles_its_senders(false),
-            slow_process_throttles_its_senders(true)
-        );
+        // One after the other, because the count of bytes is that of the whole program.
+        for by_alias in [false, true] {
+            slow_process_throttles_its_senders(by_alias).await;
+        }
     });
 }
 
@@ -139,8 +139,8 @@ async fn slow_process_throttles_its_senders(by_alias: bool) {
         held >> 10
     );
     // Both nodes are in this program. Apart from the budget that is the queue of the sender, read
-    // buffers, and what a throttled connection still reads: 1 MiB a second. Two such pairs run at once.
-    assert!(held < 2 * (budget + (16 << 20)), "{held} bytes are held");
+    // buffers, and what a throttled connection still reads: 1 MiB a second.
+    assert!(held < budget + (16 << 20), "{held} bytes are held");
     assert_eq!(
         one.connected(),
         [two.name().clone()],

@@ -26,8 +26,6 @@ mod properties;
 mod reload;
 mod removal;
 mod replaced;
-#[path = "../../../etf/tests/etf/sample.rs"]
-mod sample;
 mod sharing;
 mod sources;
 mod time;

@@ -8,7 +8,6 @@ use trunkline_proto::{NodeName, Reason, Step};
 use trunkline_reconcile::evidence::{Kind, Peer, TopologyId};
 use trunkline_reconcile::{Action, HealthRule, TopologyRules};
 
-use crate::sample::sample;
 use crate::world::{Behaviour, World, node, refused};
 
 /// An event in the world.
@@ -112,7 +111,7 @@ fn restart(world: &mut World, i: u8) {
 
 proptest! {
     // A failing case prints its seed, and is stored beside this file.
-    #![proptest_config(ProptestConfig { cases: sample(64), ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: 64, ..ProptestConfig::default() })]
 
     #[test]
     fn all_listed_living_peers_are_connected_after_any_events(

@@ -9,8 +9,6 @@ use trunkline_sim::{
     Answers, Cluster as _, Fault, Rule, Scenario, Source, TimedFault, World, check,
 };
 
-use crate::sample::sample;
-
 const fn secs(secs: u64) -> Duration {
     Duration::from_secs(secs)
 }
@@ -177,7 +175,7 @@ fn peer_that_restarts_or_leaves_during_a_blip_makes_no_node_leave() {
 
 #[test]
 fn outages_break_no_rule() {
-    for seed in 0..sample(20) {
+    for seed in 0..20 {
         let scenario = Scenario::outage(seed);
         assert_eq!(check(&scenario).wrong, [""; 0], "{scenario:#?}");
     }
