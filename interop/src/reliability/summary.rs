@@ -15,7 +15,12 @@ pub(super) const CASES: &[Case] = &[
     Case {
         fault: "app-rolling-deploy",
         when: "A rolling deploy of three pods",
-        figures: &[Figure::SecondStarts, Figure::WithNone, Figure::Lost],
+        figures: &[
+            Figure::SecondStarts,
+            Figure::WithTwo,
+            Figure::WithNone,
+            Figure::Lost,
+        ],
     },
     Case {
         fault: "app-dns-outage",

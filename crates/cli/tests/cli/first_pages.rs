@@ -55,14 +55,22 @@ fn readmes_show_the_three_lines_of_the_guide() {
 }
 
 #[test]
-fn readme_shows_doctor_in_a_release_before_any_cargo_command() {
+fn readme_shows_the_code_of_the_guides_and_then_doctor() {
     let readme = page("README.md");
-    let (top, _) = readme.split_once("cargo ").unwrap();
+    let (job, _) = readme.split_once("```console\n").unwrap();
+    let guides = page("docs/guides/droplets.md") + &page("docs/guides/singletons.md");
+    let blocks = job.split("```elixir\n").skip(1);
+    let code = String::from_iter(blocks.map(|it| it.split_once("```").unwrap().0));
+    assert!(code.contains(":digitalocean") && code.contains("Trunkline.Singleton"));
+    for line in code.lines().filter(|it| !it.starts_with('#')) {
+        assert!(guides.lines().any(|it| it == line), "no guide has {line}");
+    }
+
     let example = |text: &str| {
         let (_, rest) = text.split_once("```console\n").unwrap();
         rest.split_once("```").unwrap().0.to_owned()
     };
-    assert_eq!(example(top), example(&page("elixir/README.md")));
+    assert_eq!(example(&readme), example(&page("elixir/README.md")));
 }
 
 #[test]
@@ -127,7 +135,7 @@ fn figures_in_the_readme_are_those_of_the_reliability_page() {
 
     for (row, words) in shown.iter().zip(faults) {
         let figure = match row[0].split(' ').next() {
-            Some("Duplicate") => "duplicate singletons",
+            Some("Time") => "time with two singletons",
             Some("Lost") => "lost broadcasts",
             _ => "time without a singleton",
         };
@@ -136,7 +144,10 @@ fn figures_in_the_readme_are_those_of_the_reliability_page() {
         let measured = of_fault.find(|it| it[1] == figure).unwrap();
         let [package, dead_after, libcluster, dns_cluster] = [2, 3, 4, 5].map(|column| {
             let cell = measured[column].trim_matches('*');
-            match cell.strip_suffix(" s") {
+            match cell
+                .strip_suffix(" s")
+                .filter(|_| row[0].starts_with("No "))
+            {
                 Some(seconds) => format!("{:.0} s", seconds.parse::<f64>().unwrap()),
                 None => cell.to_owned(),
             }
