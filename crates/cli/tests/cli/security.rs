@@ -32,13 +32,22 @@ fn each_name_on_the_security_page_is_one_program() {
 /// Since OTP 28 a process that is suspended at the end of a sleep never wakes.
 #[test]
 fn no_program_and_no_file_of_the_package_suspends_a_process() {
-    let package = fs::read_dir(Path::new(ROOT).join("elixir/lib/trunkline")).unwrap();
-    let package = package.map(|entry| entry.unwrap().path().display().to_string());
+    let package = files_in(&Path::new(ROOT).join("elixir/lib"));
     for path in programs().into_iter().chain(package) {
         let text = read(&path);
         let calls = ["suspend_process", "sys:suspend", "sys.suspend"];
         assert!(!calls.iter().any(|call| text.contains(call)), "{path}");
     }
+}
+
+/// The paths of all files in a folder and below it.
+fn files_in(folder: &Path) -> Vec<String> {
+    let paths = fs::read_dir(folder).unwrap().map(|it| it.unwrap().path());
+    let files = paths.flat_map(|path| match path.is_dir() {
+        true => files_in(&path),
+        false => vec![path.display().to_string()],
+    });
+    files.collect()
 }
 
 /// The names of source files that the page has in backticks.
