@@ -218,7 +218,7 @@ fn slow_stop_is_in_order_and_a_killed_one_is_unfinished() -> Result<()> {
     hung.signal(Signal::KILL);
     peer.until_told(&[
         "b@127.0.0.1 began to stop, and after",
-        "when its links closed",
+        "its links closed, without a report",
     ]);
     Ok(())
 }

@@ -11,7 +11,7 @@ use crate::events::record::{DISCONNECTED, Kind, LEFT, STOPPED, UNFINISHED};
 const LEFT_OR_STOPPING: &str = "left or began to stop";
 
 /// On a busy host that report can lose to the link's end, although the stop has finished.
-const UNREPORTED: &str = "before its last report";
+const UNREPORTED: &str = "without a report that the stop had finished";
 
 /// The records until `until` in which peers noted the exit of `node` that caused `loss`. A node
 /// that has left, or that loses further links, has outlived `loss`.
@@ -160,13 +160,13 @@ mod tests {
         assert_eq!(
             told(codes, None),
             [format!(
-                "{unfinished} its links closed, before its last report; not back"
+                "{unfinished} its links closed, without a report that the stop had finished; not back"
             )]
         );
         assert_eq!(
             told(codes, Some(exit(100_010, "signal 9"))),
             [format!(
-                "{unfinished} it ended with signal 9, before its last report; not back"
+                "{unfinished} it ended with signal 9, without a report that the stop had finished; not back"
             )]
         );
         assert_eq!(
