@@ -1,5 +1,6 @@
 //! `doctor` beside Rust programs that are stuck, while their nodes answer on their own threads.
 
+use std::fs::File;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -9,6 +10,7 @@ use tokio::sync::Semaphore;
 use trunkline::{Context, GenServer, Node, Reply, Restart, To, atom};
 use trunkline_interop::member::PATIENCE;
 use trunkline_interop::otp::Epmd;
+use trunkline_interop::process::read_lossy;
 use trunkline_interop::verb::Desk;
 use trunkline_interop::wait;
 
@@ -35,6 +37,14 @@ impl GenServer for Server {
 fn doctor_names_a_blocked_program_a_blocked_handler_and_a_waiting_init() -> Result<()> {
     let epmd = Epmd::start()?;
     let desk = Desk::new(&epmd, COOKIE)?;
+    // Each test has a process of its own, and the nodes' threads use its global subscriber.
+    let log = desk.dir().join("program.log");
+    let subscriber = tracing_subscriber::fmt().with_ansi(false);
+    subscriber.with_writer(File::create(&log)?).init();
+    let until_logged = |text: &str| {
+        wait::until(text, PATIENCE, || wait::seen(read_lossy(&log)).find(text));
+    };
+
     let runtime = |threads| {
         Builder::new_multi_thread()
             .worker_threads(threads)
@@ -96,9 +106,15 @@ fn doctor_names_a_blocked_program_a_blocked_handler_and_a_waiting_init() -> Resu
         "c@127.0.0.1: the singleton ledger is stuck: it has been in init for ",
     ];
     until_doctor(1, &stuck);
+    for text in stuck {
+        until_logged(text.split_once(": ").unwrap().1);
+    }
 
     drop(held);
     database.add_permits(1);
     until_doctor(0, &[]);
+    for subject in ["program", "singleton counter", "singleton ledger"] {
+        until_logged(&format!("the {subject} is no longer stuck"));
+    }
     Ok(())
 }

@@ -3,12 +3,15 @@
 use std::time::Duration;
 
 use tokio::time::sleep;
-use trunkline::{Context, GenServer, Reply, Restart};
+use trunkline::{Context, GenServer, Reply, Restart, term};
 
 use crate::logs::Logs;
 use crate::node::alone;
 
 const HOUR: Duration = Duration::from_secs(3600);
+
+/// An `init` of this many seconds fails.
+const FAILS_LATE: u64 = 30;
 
 /// Sleeps for the seconds that it gets, also in its `init`.
 struct Sleeper(u64);
@@ -17,8 +20,11 @@ impl GenServer for Sleeper {
     type Call = u64;
     type Cast = u64;
 
-    async fn init(&mut self, _: &mut Context) {
+    async fn init(&mut self, cx: &mut Context) {
         seconds(self.0).await;
+        if self.0 == FAILS_LATE {
+            cx.stop(term!(no_database));
+        }
     }
 
     async fn call(&mut self, count: u64, _: &mut Context) -> Reply {
@@ -68,10 +74,20 @@ async fn busy_singleton_and_a_long_job_are_quiet_until_a_request_waits_for_the_j
     assert_eq!(logs.with("stuck"), [""; 0]);
 
     server.call::<()>(0, HOUR).await.unwrap();
-    assert_eq!(logs.with("worker is stuck: requests wait").len(), 1);
+    assert_eq!(logs.with("worker is stuck: messages wait").len(), 1);
     server.call::<()>(15, HOUR).await.unwrap();
     assert_eq!(
         logs.with("worker is stuck: it has been in one call").len(),
         1
     );
+}
+
+#[tokio::test(start_paused = true)]
+async fn stuck_init_that_fails_is_no_recovery() {
+    let (logs, node) = (Logs::start(), alone().await);
+    let server = node.singleton("ledger", Restart::default(), || Sleeper(FAILS_LATE));
+    server.await.unwrap();
+    seconds(FAILS_LATE + 5).await;
+    assert_eq!(logs.with("ledger has ended after ").len(), 1);
+    assert_eq!(logs.with("no longer stuck"), [""; 0]);
 }

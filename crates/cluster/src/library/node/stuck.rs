@@ -109,12 +109,13 @@ impl Watch {
             self.unfinished.insert(key, age);
         }
 
-        for ((subject, _), age) in earlier {
-            if age.warned_at.is_some() {
-                tracing::info!(
-                    "{subject} is no longer stuck, after {} s · {name}",
-                    age.seconds
-                );
+        let warned = earlier.into_iter().filter(|(_, it)| it.warned_at.is_some());
+        for ((subject, _), Age { seconds, .. }) in warned {
+            match subject.runs_on(node) {
+                true => tracing::info!("{subject} is no longer stuck, after {seconds} s · {name}"),
+                false => {
+                    tracing::info!("{subject} has ended after {seconds} s of being stuck · {name}")
+                }
             }
         }
         stuck
@@ -135,7 +136,7 @@ impl Watch {
     }
 }
 
-/// A singleton may work on a long job, as long as no request waits for it.
+/// A singleton may work on a long job, as long as no message waits for it.
 fn singletons(node: &Shared) -> impl Iterator<Item = Work> {
     let running = node.servers.singletons.running().into_iter();
     running.filter_map(|it| {
@@ -145,8 +146,8 @@ fn singletons(node: &Shared) -> impl Iterator<Item = Work> {
             Activity::Init => Some("it has been in init"),
             Activity::Call => Some("it has been in one call"),
             Activity::Message => {
-                let has_requests = node.core.has_messages(&it.stand_in);
-                has_requests.then_some("requests wait, and it has been in one handler")
+                let has_messages = node.core.has_messages(&it.stand_in);
+                has_messages.then_some("messages wait, and it has been in one handler")
             }
         };
         Some(Work {
@@ -158,6 +159,14 @@ fn singletons(node: &Shared) -> impl Iterator<Item = Work> {
 }
 
 impl Subject {
+    fn runs_on(&self, node: &Shared) -> bool {
+        let Self::Singleton(name) = self else {
+            return true;
+        };
+        let running = node.servers.singletons.running();
+        running.iter().any(|it| it.name == *name)
+    }
+
     const fn fix(&self) -> &'static str {
         match self {
             Self::Program => {
