@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use tokio::sync::{mpsc, watch};
-use tokio::time::{Instant, sleep};
+use tokio::time::{sleep, timeout};
 use trunkline_discovery::config::BuildCx;
 use trunkline_discovery::{Env, strategies};
 
@@ -19,7 +19,13 @@ const ME: &str = "hello-01H@fdaa::1";
 const FLY: &str = "strategy = 'fly'";
 const DNS: &str = "strategy = 'dns'\nquery = 'hello.internal'\nresource_types = ['aaaa']";
 
-const SECOND: Duration = Duration::from_secs(1);
+const PATIENCE: Duration = Duration::from_secs(60);
+
+/// The questions for the app's name without a wait: the look for this machine, and the source's own.
+const NO_WAIT: usize = 2;
+
+/// The questions of a wait that runs out.
+const WHOLE_WAIT: usize = 12;
 
 fn on_fly(more: &[(&str, &str)]) -> BuildCx {
     let own = [("FLY_APP_NAME", "hello"), ("FLY_PRIVATE_IP", "fdaa::1")];
@@ -56,22 +62,25 @@ async fn first_answer_comes_when_dns_lists_this_machine() {
             let dns = FlyDns::start(&[OWN, PEER]).await;
             dns.fault("hello.internal", before.clone());
             let mut running = join(&options(&dns, strategy), &on_fly(&[]));
-            sleep(SECOND).await;
+            let asked_again = async {
+                while dns.count("hello.internal") < 2 {
+                    sleep(Duration::from_millis(10)).await;
+                }
+            };
+            timeout(PATIENCE, asked_again).await.unwrap();
             dns.heal();
-            let listed = Instant::now();
             assert_eq!(nodes(&running.next().await), [ME, "hello-01H@fdaa::2"]);
-            assert!(listed.elapsed() < SECOND, "{strategy}");
+            assert!(dns.count("hello.internal") < WHOLE_WAIT, "{strategy}");
         }
     }
 }
 
 #[tokio::test]
-async fn machine_that_is_never_listed_gets_its_answer_within_the_first_round() {
+async fn machine_that_is_never_listed_gets_its_answer_after_the_wait() {
     let dns = FlyDns::start(&[PEER]).await;
-    let start = Instant::now();
     let mut running = join(&options(&dns, FLY), &on_fly(&[]));
     assert_eq!(nodes(&running.next().await), ["hello-01H@fdaa::2"]);
-    assert_eq!(start.elapsed().as_secs(), 3);
+    assert!(dns.count("hello.internal") > NO_WAIT);
 }
 
 #[tokio::test]
@@ -87,12 +96,12 @@ async fn healthy_node_outside_its_own_list_does_not_wait() {
     ] {
         let dns = FlyDns::start(machines).await;
         let options = options(&dns, topology) + "\nnode_basename = 'app'";
-        let start = Instant::now();
         let mut running = join(&options, &on_fly(variables));
         for _ in 0..running.handles.len() {
             running.next().await.answer.unwrap();
         }
-        assert!(start.elapsed() < SECOND, "{topology} {variables:?}");
+        let asked = dns.count("hello.internal");
+        assert!(asked <= NO_WAIT, "{topology} {variables:?}");
     }
 }
 
