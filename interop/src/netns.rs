@@ -359,6 +359,17 @@ impl Host {
         Ok(())
     }
 
+    /// Adds lines to this host's `/etc/hosts`.
+    ///
+    /// # Errors
+    /// When the file cannot be read or written.
+    pub fn add_to_hosts(&self, lines: &str) -> Result<()> {
+        let file = Path::new("/etc/netns")
+            .join(&self.namespace.name)
+            .join("hosts");
+        Ok(fs::write(&file, fs::read_to_string(&file)? + lines)?)
+    }
+
     /// Runs lines of `ip` commands on this host.
     pub(crate) fn ip(&self, lines: &str) -> Result<()> {
         self.namespace.ip(lines)

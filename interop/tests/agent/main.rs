@@ -12,6 +12,7 @@ mod exec_names;
 mod exec_stop;
 mod global_groups;
 mod one_node;
+mod own_settings;
 mod page;
 mod published_ports;
 mod reload;

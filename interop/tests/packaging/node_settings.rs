@@ -110,6 +110,33 @@ fn name_servers_of_an_inetrc_and_the_flag_for_the_port_of_epmd_are_followed() ->
     site.clusters(with_inetrc).map(drop)
 }
 
+/// Debian maps the host's name to 127.0.1.1, and `doctor` advises both settings.
+#[test]
+fn node_on_the_private_address_is_found_although_its_name_leads_to_loopback() -> Result<()> {
+    let site = Site::new()?;
+    let [one, two] = &site.hosts;
+    one.add_to_hosts("127.0.1.1 web1.lan.test\n10.20.0.2 web2.lan.test\n")?;
+    two.add_to_hosts("127.0.1.1 web2.lan.test\n10.20.0.1 web1.lan.test\n")?;
+    nest(two, "-kernel inet_dist_use_interface {10,20,0,2}")?;
+    let hosts = r#"[:"app@web1.lan.test", :"app@web2.lan.test"]"#;
+    let list = format!("[web: [strategy: :epmd, config: [hosts: {hosts}]]]");
+    let list = (TOPOLOGIES.0, &*list);
+
+    let name = ("RELEASE_NODE", "app@web1.lan.test");
+    let first = boot(one, &[name, list, ("ERL_EPMD_ADDRESS", "10.20.0.1")])?;
+    line(&first, "trunkline: attached");
+    line(&first, "init: peers");
+    let second = boot(two, &[("RELEASE_NODE", "app@web2.lan.test"), list])?;
+    line(&second, "trunkline: attached");
+    assert!(line(&second, "init: peers").contains("[app@web1.lan.test]"));
+    for host in &site.hosts {
+        run(host
+            .command(workspace::trunkline())
+            .args(["doctor", "--timeout=60s"]))?;
+    }
+    Ok(())
+}
+
 #[test]
 fn cookie_with_a_dash_is_named_unless_the_application_sets_its_own() -> Result<()> {
     let site = Site::new()?;

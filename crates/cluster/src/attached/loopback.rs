@@ -1,5 +1,5 @@
-//! Finds the local node when its name leads elsewhere: to the outer address of a NAT, or to the
-//! container that this one replaces.
+//! Finds the local node when its name leads elsewhere: to the outer address of a NAT, to the
+//! container that this one replaces, or to a loopback address on which the node doesn't listen.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
@@ -8,6 +8,7 @@ use trunkline_node::Target;
 use trunkline_node::probe::{Depth, ProbeConfig};
 use trunkline_proto::{Reason, Step};
 
+use super::session::is_absent;
 use crate::remote::own_name::probe;
 
 const V4: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
@@ -27,7 +28,57 @@ pub(super) async fn find(node: &Target, is_here: bool, probing: &ProbeConfig) ->
         None if is_here && leads_elsewhere().await => &[V4, V6],
         None => &[],
     };
+    first_with_node(addresses, node, is_here, probing).await
+}
 
+/// The address of this host at which the node answers, if its host name leads to loopback and it
+/// doesn't answer there. Debian maps the host's name to 127.0.1.1, which `ERL_EPMD_ADDRESS` and
+/// `inet_dist_use_interface` leave out.
+pub(super) async fn find_interface(
+    node: &Target,
+    is_here: bool,
+    probing: &ProbeConfig,
+) -> Option<IpAddr> {
+    if node.name.ip().is_some() {
+        return None;
+    }
+    let found = probing.resolver.resolve(node.name.host()).await.ok()?;
+    if !found.iter().all(IpAddr::is_loopback) {
+        return None;
+    }
+
+    let by_name = Target {
+        address: None,
+        ..node.clone()
+    };
+    let is_absent_at = async |depth, target: &Target| {
+        let config = ProbeConfig {
+            depth,
+            ..probing.clone()
+        };
+        let seen = probe(&config, target).await;
+        seen.result.is_err_and(|why| is_absent(&why))
+    };
+    // EPMD always listens on 127.0.0.1. The node may have started since the caller's attempt.
+    if is_absent_at(Depth::Epmd, &node.clone().at(V4)).await
+        || !is_absent_at(Depth::Port, &by_name).await
+    {
+        return None;
+    }
+
+    let interfaces = if_addrs::get_if_addrs().unwrap_or_default();
+    let usable = interfaces.iter().filter(|it| !it.is_link_local());
+    let mut addresses = Vec::from_iter(usable.map(if_addrs::Interface::ip));
+    addresses.sort_by_key(|ip| (ip.is_ipv6(), !ip.is_loopback()));
+    first_with_node(&addresses, node, is_here, probing).await
+}
+
+async fn first_with_node(
+    addresses: &[IpAddr],
+    node: &Target,
+    is_here: bool,
+    probing: &ProbeConfig,
+) -> Option<IpAddr> {
     let config = ProbeConfig {
         depth: Depth::Greeting,
         ..probing.clone()

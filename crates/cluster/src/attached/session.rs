@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 use std::convert::Infallible;
 use std::future::pending;
+use std::net::IpAddr;
 use std::pin::pin;
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
@@ -36,6 +37,8 @@ pub(super) struct Keeper {
     pub(super) target: Target,
     /// Whether the node runs on this host for certain.
     pub(super) is_here: bool,
+    /// Where the node listens, if not on the loopback address that its name leads to.
+    pub(super) interface: Option<IpAddr>,
     pub(super) probing: ProbeConfig,
     pub(super) cookie: Arc<AgentCookie>,
     pub(super) session: Arc<RwLock<Option<Session>>>,
@@ -72,7 +75,7 @@ const NOTICE: [Duration; 3] = [
 
 /// Whether there is no sign that the node is running. Without a port mapper only its port shows
 /// that.
-const fn is_absent(reason: &Reason) -> bool {
+pub(super) const fn is_absent(reason: &Reason) -> bool {
     matches!(
         reason,
         Reason::EpmdUnreachable { .. }
@@ -116,6 +119,10 @@ impl Keeper {
                 Err(reason) => reason,
             };
 
+            if is_absent(&reason) && self.moves_to_interface().await {
+                continue;
+            }
+
             // The node may have restarted with a new cookie, so its source is read again before the
             // refusal is reported.
             let refused_cookie = reason == Reason::CookieMismatch;
@@ -139,8 +146,21 @@ impl Keeper {
     async fn look_here(&mut self) {
         // While such a node is frozen or restarts, the agent must not turn to its namesake.
         if !self.is_here || self.target.address.is_none() {
-            self.target.address = loopback::find(&self.target, self.is_here, &self.probing).await;
+            let found = loopback::find(&self.target, self.is_here, &self.probing).await;
+            self.target.address = found.or(self.interface);
         }
+    }
+
+    /// Looks for an absent node at this host's other addresses. Returns whether there is a new one
+    /// to try.
+    async fn moves_to_interface(&mut self) -> bool {
+        let search = loopback::find_interface(&self.target, self.is_here, &self.probing);
+        let found = Box::pin(search).await;
+        if found == self.interface {
+            return false;
+        }
+        (self.interface, self.target.address) = (found, found);
+        found.is_some()
     }
 
     /// Waits for a node that is not up yet, as long as a start may take.
@@ -160,6 +180,9 @@ impl Keeper {
             match probe(&config, &self.target).await.result {
                 Err(reason) if is_absent(&reason) => {}
                 _ => return,
+            }
+            if self.moves_to_interface().await {
+                return;
             }
 
             if !said {

@@ -1,0 +1,48 @@
+//! `exec` and `run` attach to a node whose address or cookie differs from what they can read.
+
+use std::time::Duration;
+
+use anyhow::Result;
+use trunkline_interop::agent::{Agent, Place};
+use trunkline_interop::netns::Lab;
+use trunkline_interop::otp::Otp;
+use trunkline_interop::wait;
+
+const COOKIE: &str = "QWERTZUIOPASDFGHJKLYX";
+const PATIENCE: Duration = Duration::from_secs(120);
+
+#[track_caller]
+fn attaches(agent: &Agent) {
+    let attached = wait::within(PATIENCE, || agent.output().find("attached"));
+    assert!(attached.is_some(), "{}", agent.output());
+}
+
+#[test]
+fn run_finds_a_node_on_the_private_address_whose_name_leads_to_loopback() -> Result<()> {
+    let lab = Lab::new()?;
+    let host = lab.host(1)?;
+    host.add_to_hosts("127.0.1.1 web1.lan.test\n")?;
+    let flags = ["-kernel", "inet_dist_use_interface", "{10,20,0,1}"];
+    let node = Otp::on(&host, "app@web1.lan.test", COOKIE, &flags)?;
+    let place = Place::new(&host, node.name(), COOKIE);
+    place.list(&[node.name()])?;
+    let agent = place.run("agent.log")?;
+    attaches(&agent);
+    assert!(node.eval("nodes(hidden)")?.contains("rem-trunkline-app@"));
+    Ok(())
+}
+
+#[test]
+fn exec_finds_an_epmd_that_leaves_out_the_address_of_the_name() -> Result<()> {
+    let lab = Lab::new()?;
+    let host = lab.host(1)?;
+    host.add_to_hosts("127.0.1.1 web1.lan.test\n")?;
+    let name = "app@web1.lan.test";
+    let place = Place::new(&host, name, COOKIE);
+    place.list(&[name])?;
+    let mut exec = place.command(&["exec", "--", "erl", "-noinput", "-name", name]);
+    exec.args(["-setcookie", COOKIE])
+        .env("ERL_EPMD_ADDRESS", "10.20.0.1");
+    attaches(&Agent::of(host.start(exec, "agent.log")?));
+    Ok(())
+}
