@@ -104,6 +104,7 @@ const CLUSTER: Layers = Layers {
         // What keeps a member connected. It begins with other nodes and how to reach them.
         "phrases",
         "lock",
+        "remote/cookie_forms",
         "remote/own_name",
         "remote/hidden_nodes",
         "remote/duplicates",

@@ -46,3 +46,38 @@ fn exec_finds_an_epmd_that_leaves_out_the_address_of_the_name() -> Result<()> {
     attaches(&Agent::of(host.start(exec, "agent.log")?));
     Ok(())
 }
+
+/// The flags override the locale, so the first form that the agent offers may be the wrong one.
+#[test]
+fn exec_and_commands_offer_the_form_of_the_cookie_that_the_node_digests() -> Result<()> {
+    let lab = Lab::new()?;
+    let latin1 = "tQ4§mZ8£pL2xW7vB9nC3kD6ä";
+    let cases = [
+        (latin1, "C.UTF-8", "+fna"),
+        (latin1, "C", "+fna"),
+        (latin1, "C.UTF-8", "+fnl"),
+        (latin1, "C", "+fnu"),
+        ("tQ4€mZ8£pL2xW7vB9nC3kD6ä", "C", "+fna"),
+    ];
+    for (n, (cookie, locale, flag)) in (1..).zip(cases) {
+        let host = lab.host(n)?;
+        let name = format!("app@{}", host.private());
+        let place = Place::new(&host, &name, cookie);
+        place.list(&[&name])?;
+        let script = format!("exec erl {flag} -noinput -name {name} -setcookie $RELEASE_COOKIE");
+        let mut exec = place.command(&["exec", "--", "sh", "-c", &script]);
+        exec.env("LC_ALL", locale);
+        let agent = Agent::of(host.start(exec, "agent.log")?);
+        attaches(&agent);
+        let log = agent.output();
+        let was_refused = log.contains("Invalid challenge reply");
+        assert!(flag != "+fna" || !was_refused, "{log}");
+        assert!(
+            !log.contains("has changed") && !log.contains("tQ4"),
+            "{log}"
+        );
+
+        assert_eq!(place.ping(&name)?.code, "pong", "{locale} {flag}");
+    }
+    Ok(())
+}

@@ -138,6 +138,28 @@ fn node_on_the_private_address_is_found_although_its_name_leads_to_loopback() ->
 }
 
 #[test]
+fn cookie_beyond_ascii_is_followed_with_a_utf_8_locale() -> Result<()> {
+    let site = Site::new()?;
+    let nodes = site.clusters(|_, host| {
+        let mut command = start(host);
+        command
+            .env(COOKIE.0, "tQ4§mZ8£pL2xW7vB9nC3kD6ä")
+            .env("LC_ALL", "C.UTF-8");
+        Ok(command)
+    })?;
+    let log = nodes[0].output();
+    assert!(
+        !log.contains("has changed") && !log.contains("tQ4"),
+        "{log}"
+    );
+
+    // Without the variable, the release's script gets the cookie from the agent.
+    let mut rpc = site.hosts[0].command(site.hosts[0].dir().join("app/bin/app"));
+    run(rpc.args(["rpc", ":ok"]).env("LC_ALL", "C.UTF-8"))?;
+    Ok(())
+}
+
+#[test]
 fn cookie_with_a_dash_is_named_unless_the_application_sets_its_own() -> Result<()> {
     let site = Site::new()?;
     let cause = "not RELEASE_COOKIE: it begins with -";

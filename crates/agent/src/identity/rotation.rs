@@ -5,6 +5,7 @@ use std::sync::{PoisonError, RwLock};
 
 use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::sync::watch;
+use trunkline::cookie_forms::is_form_of;
 use trunkline::{ClusterEvent, ReadCookie};
 use trunkline_discovery::config::Secret;
 use trunkline_discovery::platform::{Env, FoundCookie, file_cookie};
@@ -152,6 +153,16 @@ impl ReadCookie for NodeCookie {
     }
 
     fn switched_to(&self, cookie: &Cookie) {
+        // Commands get the cookie as it was given, because `env` passes it on to another `erl`.
+        let stored = self.read_file().unwrap_or_else(|| self.first.clone());
+        let mut given = self.all();
+        given.push(stored.secret_cookie.clone());
+        let given = given.iter().find(|it| is_form_of(cookie, it));
+        let cookie = given.unwrap_or(cookie);
+        if *cookie == self.current() {
+            return;
+        }
+
         *self.cookie.write().unwrap_or_else(PoisonError::into_inner) = cookie.clone();
         self.read_both_again();
         let both = self.both.borrow().clone();
@@ -169,7 +180,6 @@ impl ReadCookie for NodeCookie {
             _ => {}
         }
         tracing::info!("the cookie has changed, the new one is used from now on");
-        let stored = self.read_file().unwrap_or_else(|| self.first.clone());
         if stored.secret_cookie == *cookie {
             log_source(&stored, false);
         } else {

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use trunkline::cookie_forms::{forms, is_form_of};
 use trunkline_discovery::platform::FoundCookie;
 use trunkline_node::{Node, Target};
 use trunkline_proto::{Cookie, NodeName, Reason};
@@ -32,24 +33,31 @@ impl CookiePair {
     /// Whether `node` was last offered the old cookie. After a handshake that is the one that it
     /// has.
     pub(crate) fn uses_old(&self, node: &NodeName) -> bool {
-        let memory = memory();
-        let known = memory.offered.get(node).or(memory.accepted.as_ref());
-        self.old
-            .as_ref()
-            .is_some_and(|old| Some(&old.secret_cookie) == known)
+        let both = memory().known(node).zip(self.old.as_ref());
+        both.is_some_and(|(known, old)| is_form_of(&known, &old.secret_cookie))
     }
 
-    /// The cookies in the order in which to offer them. The node logs each refusal, so the first is
+    /// The forms of the cookies in the order in which to offer them. The node logs each refusal, so the first is
     /// the one that it had last time, else the one that any node accepted last.
     pub(crate) fn order_for(&self, node: &NodeName) -> Vec<Cookie> {
-        let mut order = Vec::from_iter(self.each().map(|it| it.secret_cookie.clone()));
+        let mut each = Vec::from_iter(self.each().map(|it| forms_for(node, &it.secret_cookie)));
         if self.uses_old(node) {
-            order.reverse();
+            each.reverse();
         }
-        order
+        // `connect` takes the first two, which must be different cookies if there are two.
+        let nth = |n| {
+            each.iter()
+                .filter_map(move |it: &Vec<Cookie>| it.get(n).cloned())
+        };
+        nth(0).chain(nth(1)).collect()
     }
 
-    /// Runs `handshake` with one cookie, and after a refusal with the other.
+    /// The new cookie, in the form that `node` is likeliest to use.
+    pub(crate) fn new_for(&self, node: &NodeName) -> Cookie {
+        forms_for(node, &self.new.secret_cookie).remove(0)
+    }
+
+    /// Runs `handshake` with one cookie, and after a refusal with the next.
     pub(crate) async fn try_each<T, F: Future<Output = Result<T, Reason>>>(
         &self,
         node: &NodeName,
@@ -80,6 +88,13 @@ impl CookiePair {
     }
 }
 
+fn forms_for(node: &NodeName, given: &Cookie) -> Vec<Cookie> {
+    let known = memory().known(node);
+    let mut all = forms(given);
+    all.sort_by_key(|it| Some(it) != known.as_ref());
+    all
+}
+
 /// It belongs to the process, because a verb finds its cookies once for each node.
 struct Memory {
     offered: BTreeMap<NodeName, Cookie>,
@@ -87,6 +102,10 @@ struct Memory {
 }
 
 impl Memory {
+    fn known(&self, node: &NodeName) -> Option<Cookie> {
+        self.offered.get(node).or(self.accepted.as_ref()).cloned()
+    }
+
     fn offer(&mut self, node: &NodeName, secret_cookie: &Cookie) {
         if self.offered.len() >= MAX_REMEMBERED {
             self.offered.clear();

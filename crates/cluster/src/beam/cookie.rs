@@ -14,6 +14,7 @@ use trunkline_proto::{Cookie, NodeName, Reason};
 
 use super::calls::Beam;
 use crate::member::MemberEvent;
+use crate::remote::cookie_forms::{forms, is_form_of};
 use crate::remote::hidden_nodes::HiddenNodes;
 
 /// Reads the cookie of a node again.
@@ -91,29 +92,36 @@ impl AgentCookie {
         self.source.as_ref()?.both()
     }
 
-    /// The new and the old cookie, while there are two.
+    /// The new and the old cookie, while there are two. The node's own is in the form that it uses.
     pub(crate) fn both(&self) -> Option<[Cookie; 2]> {
-        self.watch_both()?.borrow().clone()
+        let both = self.watch_both()?.borrow().clone()?;
+        let in_use = self.in_use();
+        Some(both.map(|it| match is_form_of(&in_use, &it) {
+            true => in_use.clone(),
+            false => it,
+        }))
     }
 
-    /// Connects to the local node. Of two cookies, the one that it accepts is used from now on.
+    /// Connects to the local node. The cookie and the form that it accepts are used from now on.
     pub(crate) async fn attach(&self, target: &Target) -> Result<&Node, Reason> {
-        let Some([new, old]) = self.both() else {
-            return self.nodes.connect(target).await;
+        let in_use = self.in_use();
+        let order = match self.watch_both().and_then(|it| it.borrow().clone()) {
+            Some([new, old]) if is_form_of(&in_use, &old) => vec![old, new],
+            Some(both) => both.into(),
+            None => vec![in_use],
         };
-        let is_old = self.in_use() == old;
-        let order = if is_old { [&old, &new] } else { [&new, &old] };
-        let (node, cookie) = self.connect_with_either(target, order).await?;
+        let offers = Vec::from_iter(order.iter().flat_map(forms));
+        let (node, cookie) = self.connect_with_either(target, &offers).await?;
         self.switch_to(cookie.clone());
         Ok(node)
     }
 
-    /// Tries the second cookie if `target` refuses the first. Returns the connected node, and the
+    /// Tries the next cookie while `target` refuses them. Returns the connected node, and the
     /// cookie.
     pub(crate) async fn connect_with_either<'c>(
         &self,
         target: &Target,
-        cookies: [&'c Cookie; 2],
+        cookies: impl IntoIterator<Item = &'c Cookie>,
     ) -> Result<(&Node, &'c Cookie), Reason> {
         for cookie in cookies {
             let _trial = (*cookie != self.in_use()).then(|| {

@@ -1,6 +1,7 @@
 //! Reaches other nodes and reads them: under which name, over which links, and with which Erlang.
 //! Nothing here knows of members or of a cluster.
 
+pub mod cookie_forms;
 pub mod duplicates;
 pub mod eval;
 pub mod health;

@@ -51,7 +51,7 @@ pub(super) async fn duplicates(exam: &Examination) -> Vec<Finding> {
         return Vec::new();
     };
     let mut probing = probe_config(peer, me, Depth::Greeting);
-    probing.cookie = Some(cookies.new.secret_cookie.clone());
+    probing.cookie = Some(cookies.new_for(&peer.node));
     // An address that a link comes from may be that of a silent gateway.
     probing.timeout /= 2;
     let names = cluster.members.keys().map(|node| (node, BTreeSet::new()));

@@ -298,7 +298,8 @@ impl TwoCookies {
         };
 
         loop {
-            let cookies = both.borrow_and_update().clone();
+            both.mark_unchanged();
+            let cookies = self.cookie.both();
             let counting = async {
                 let Some(cookies) = cookies else {
                     *self.state.lock().await = State::default();

@@ -1,0 +1,38 @@
+//! The bytes that a BEAM node digests for a cookie with other characters than ASCII.
+//!
+//! The handshake takes each character of the cookie's atom as one byte (`dist_util:gen_digest/2`).
+//! With a UTF-8 locale or `+fnu` the node decodes `-setcookie`, so it digests Latin-1. Otherwise it
+//! digests the bytes as given. A node that has decoded a character above 255 completes no handshake.
+//!
+//! For Trunkline's own crates: this module is no part of the promise of compatibility.
+
+use trunkline_proto::Cookie;
+
+/// The one or two forms that a node may use for `given`, the likelier one first. This process's
+/// locale only hints at the node's, and the node logs each refusal.
+pub fn forms(given: &Cookie) -> Vec<Cookie> {
+    let mut all = vec![given.clone()];
+    all.extend(decoded(given));
+    if all.len() > 1 && has_utf8_locale() {
+        all.reverse();
+    }
+    all
+}
+
+/// Whether a node that was started with `given` may use `used`.
+pub fn is_form_of(used: &Cookie, given: &Cookie) -> bool {
+    used == given || decoded(given).is_some_and(|it| it == *used)
+}
+
+/// The Latin-1 form of a UTF-8 cookie, if it has one that differs.
+fn decoded(given: &Cookie) -> Option<Cookie> {
+    let text = str::from_utf8(given.expose()).ok()?;
+    let bytes: Option<Vec<u8>> = text.chars().map(|it| u8::try_from(it).ok()).collect();
+    Cookie::new(bytes?).ok().filter(|it| it != given)
+}
+
+fn has_utf8_locale() -> bool {
+    let value = |name| std::env::var(name).ok().filter(|it| !it.is_empty());
+    let locale = ["LC_ALL", "LC_CTYPE", "LANG"].into_iter().find_map(value);
+    locale.is_some_and(|it| it.to_ascii_lowercase().replace('-', "").contains("utf8"))
+}
