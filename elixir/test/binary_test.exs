@@ -24,6 +24,11 @@ defmodule Trunkline.BinaryTest do
   defp installed, do: Path.join(Path.dirname(Mix.Project.build_path()), "trunkline-test")
   defp set(values), do: Application.put_all_env(trunkline: values)
 
+  test "a checkout without .git names TRUNKLINE_RELEASE", %{folder: folder} do
+    assert {:error, why} = Trunkline.Cargo.build(folder, @target)
+    assert why =~ "TRUNKLINE_RELEASE"
+  end
+
   test "Linux and macOS have a binary, and Windows has none" do
     assert Binary.here({:unix, :linux}, ~c"x86_64-pc-linux-gnu") == :amd64
     assert Binary.here({:unix, :linux}, ~c"aarch64-unknown-linux-musl") == :arm64

@@ -7,6 +7,9 @@ defmodule Trunkline.Cargo do
   # The flags for glibc in xtask/src/dist/binary.rs.
   @static ~w(--cfg getrandom_backend="linux_getrandom" -C target-feature=+crt-static -C relocation-model=static)
 
+  @without_git "if your builder strips .git, as Nix does, make the release files with `cargo xtask dist`, and name " <>
+                 "their folder by an absolute path in TRUNKLINE_RELEASE; otherwise run `mix deps.get`"
+
   @doc "Whether the project takes this package from git. It works in the project and in the package's compiler."
   @spec git_dependency?() :: boolean()
   def git_dependency?, do: (Mix.Project.deps_scms()[:trunkline] || Mix.Project.config()[:build_scm]) == Mix.SCM.Git
@@ -38,7 +41,7 @@ defmodule Trunkline.Cargo do
   @spec key(Path.t(), atom()) :: {:ok, String.t()} | {:error, String.t()}
   def key(checkout, target) do
     case commit(checkout) do
-      nil -> {:error, "git can't read the commit of #{checkout} · run `mix deps.get`"}
+      nil -> {:error, "git can't read the commit of #{checkout} · " <> @without_git}
       commit -> {:ok, "#{commit}-#{target}"}
     end
   end
