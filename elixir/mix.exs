@@ -7,6 +7,8 @@ defmodule Trunkline.MixProject do
   @packed Path.join(__DIR__, "packed.txt")
 
   def project do
+    note_mix_env()
+
     [
       app: :trunkline,
       version: @version,
@@ -38,6 +40,15 @@ defmodule Trunkline.MixProject do
       ],
       mod: {Trunkline.Application, []}
     ]
+  end
+
+  # Mix gives each partition that compiles dependencies a MIX_ENV, also where a task has only preferred it.
+  # It loads this file before it starts them, so they inherit what the user has set. Our compiler reads that.
+  defp note_mix_env do
+    partition? = ~c"Mix.Tasks.Deps.Partition.client" in :init.get_plain_arguments()
+
+    if System.get_env("MIX_OS_DEPS_COMPILE_PARTITION_COUNT") && not partition?,
+      do: System.put_env("TRUNKLINE_GIVEN_MIX_ENV", System.get_env("MIX_ENV", "dev"))
   end
 
   # Mix takes a dependency for compiled once :app has run, so a failed build of the binary must come before it.

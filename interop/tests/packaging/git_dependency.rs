@@ -131,6 +131,24 @@ fn development_calls_cargo_only_for_mix_trunkline() {
 }
 
 #[test]
+fn partitions_of_mix_build_the_binary_only_for_a_given_environment() {
+    let desk = Desk::with_a_small_repository();
+    desk.install_cargo();
+    // Mix starts partitions only for several dependencies.
+    desk.ok("mix new ../other");
+    let other = r#"deps: [{:other, path: "../other"}, "#;
+    desk.project.replace("mix.exs", "deps: [", other);
+    let cli = "def cli, do: [preferred_envs: [\"deps.compile\": :staging]]\n  def project";
+    desk.project.replace("mix.exs", "def project", cli);
+
+    let compile = "MIX_OS_DEPS_COMPILE_PARTITION_COUNT=2 mix deps.compile";
+    let said = desk.ok(&format!("mix deps.get && {compile}"));
+    assert!(desk.calls().is_empty(), "{said}");
+    let said = desk.ok(&format!("MIX_ENV=staging {compile} --force"));
+    assert!(said.contains("building the binary"), "{said}");
+}
+
+#[test]
 fn advice_for_a_test_that_needs_its_topology_brings_the_binary() {
     let desk = Desk::with_a_small_repository();
     desk.install_cargo();

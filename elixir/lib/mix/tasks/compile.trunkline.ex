@@ -47,7 +47,9 @@ defmodule Mix.Tasks.Compile.Trunkline do
   end
 
   defp mix_env do
-    name = System.get_env("MIX_ENV")
+    # mix.exs sets this variable where Mix may replace MIX_ENV.
+    given = System.get_env("MIX_OS_DEPS_COMPILE_PARTITION_COUNT") && System.get_env("TRUNKLINE_GIVEN_MIX_ENV")
+    name = given || System.get_env("MIX_ENV")
     if name not in ["", "dev", "test"], do: name
   end
 
