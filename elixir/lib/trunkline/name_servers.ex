@@ -9,24 +9,34 @@ defmodule Trunkline.NameServers do
     # OTP reads its `resolv_conf` only before a lookup.
     _ = :inet_db.res_update_conf()
     [servers, others, search] = Enum.map([:nameservers, :alt_nameservers, :search], &:inet_db.res_option/1)
-    of_system = servers_and_domains(system_file)
-    added = Enum.reject(servers ++ search, &(&1 in of_system))
+    of_system = entries(system_file)
+    added = Enum.reject(servers, fn {ip, port} -> port == 53 and {:nameserver, ip} in of_system end)
 
-    if others != [] or added != [] or
-         :inet_db.res_option(:resolv_conf) != system_file,
-       do: line(servers, :inet_db.get_searchlist()) <> "\n" <> line(others, [])
+    cond do
+      others != [] or added != [] or search != search_list(of_system) or
+          :inet_db.res_option(:resolv_conf) != system_file ->
+        line(servers, :inet_db.get_searchlist()) <> "\n" <> line(others, [])
+
+      # Without a search list OTP uses its domain, which comes from the inetrc or from the host's name.
+      search == [] and :inet_db.res_option(:domain) != [] ->
+        line([], :inet_db.get_searchlist())
+
+      true ->
+        nil
+    end
   catch
     _kind, _reason -> nil
   end
 
-  defp servers_and_domains(file) do
-    for {:ok, entries} <- [:inet_parse.resolv(file)], entry <- entries, value <- values(entry), do: value
-  end
+  defp entries(file), do: for({:ok, entries} <- [:inet_parse.resolv(file)], entry <- entries, do: entry)
 
-  defp values({:nameserver, ip}), do: [{ip, 53}]
-  defp values({:search, domains}), do: domains
-  defp values({:domain, domain}), do: [domain]
-  defp values(_other), do: []
+  defp search_list(entries) do
+    Enum.reduce(entries, [], fn
+      {:search, domains}, _earlier -> domains
+      {:domain, [_ | _] = domain}, _earlier -> [domain]
+      _other, earlier -> earlier
+    end)
+  end
 
   defp line(servers, search), do: Enum.map_join(servers, " ", &address/1) <> ";" <> Enum.join(search, " ")
 

@@ -53,7 +53,7 @@ struct Inner {
     /// Fixed servers (`nameservers`). If empty, those of the system are used.
     servers: Vec<SocketAddr>,
     /// The servers of the local node, which are asked first.
-    of_node: Vec<SystemConfig>,
+    of_node: of_node::Settings,
     deadline: Duration,
     built: Mutex<Option<Arc<Built>>>,
 }
@@ -132,12 +132,12 @@ impl Resolver {
     /// silent for 2 s, the next one is asked. If one says that the name doesn't exist, no later
     /// one is asked.
     pub fn with_servers(servers: Vec<SocketAddr>) -> Self {
-        Self::new(servers, Vec::new(), DEADLINE)
+        Self::new(servers, of_node::Settings::default(), DEADLINE)
     }
 
     /// Asks the name servers that the local node has of its own, and then the system's.
     pub(crate) fn of_node(env: &Env) -> Self {
-        Self::new(Vec::new(), of_node::groups(env), DEADLINE)
+        Self::new(Vec::new(), of_node::Settings::read(env), DEADLINE)
     }
 
     /// The same servers, with `deadline` as the limit for one lookup; the default is 8 s. The new
@@ -164,7 +164,7 @@ impl Resolver {
         }
     }
 
-    fn new(servers: Vec<SocketAddr>, of_node: Vec<SystemConfig>, deadline: Duration) -> Self {
+    fn new(servers: Vec<SocketAddr>, of_node: of_node::Settings, deadline: Duration) -> Self {
         Self {
             inner: Arc::new(Inner {
                 servers,
@@ -345,10 +345,9 @@ impl Resolver {
         } else {
             (SystemConfig::fixed(fixed), Hosts::default())
         };
-        let groups = self.inner.of_node.iter().cloned().chain([config]);
         let built = Arc::new(Built {
             stamp,
-            groups: of_node::Groups::new(groups),
+            groups: self.inner.of_node.before(config),
             hosts,
             cache: Cache::default(),
         });

@@ -17,7 +17,8 @@ use super::message::Found;
 use super::servers::{SystemConfig, parse_nameserver};
 use crate::env::Env;
 
-/// Each line is a group of servers: their addresses, a `;`, and their search list.
+/// Each line is a group of servers: their addresses, a `;`, and their search list. A line without
+/// addresses has the node's domain, which applies while the system has no search list.
 const VARIABLE: &str = "TRUNKLINE_NAME_SERVERS";
 
 /// Longer than a group waits for its first server, and shorter than the child waits at the boot.
@@ -26,16 +27,37 @@ const HEAD_START: Duration = Duration::from_secs(3);
 /// The targets of SRV records come and go, so the memory of names has a bound.
 const MAX_NAMES: usize = 1024;
 
-/// The node's groups of servers, in the order of use.
-pub(super) fn groups(env: &Env) -> Vec<SystemConfig> {
-    let group = |line: &str| {
-        let mut fields = line.split(';').map(str::split_whitespace);
-        let servers = Vec::from_iter(fields.next()?.flat_map(parse_nameserver));
-        let search = fields.next().into_iter().flatten();
-        (!servers.is_empty()).then(|| SystemConfig::fixed(&servers).with_search(search))
-    };
-    let lines = env.text(VARIABLE).unwrap_or_default().lines();
-    lines.filter_map(group).collect()
+/// What the node's resolver has beyond the system's.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Settings {
+    /// The node's groups of servers, in the order of use.
+    groups: Vec<SystemConfig>,
+    /// The search list for a system that has none.
+    domains: Vec<String>,
+}
+
+impl Settings {
+    pub(super) fn read(env: &Env) -> Self {
+        let mut settings = Self::default();
+        for line in env.text(VARIABLE).unwrap_or_default().lines() {
+            let (servers, rest) = line.split_once(';').unwrap_or((line, ""));
+            let servers = Vec::from_iter(servers.split_whitespace().flat_map(parse_nameserver));
+            let search = rest.split(';').take(1).flat_map(str::split_whitespace);
+            if servers.is_empty() {
+                settings.domains.extend(search.map(str::to_owned));
+            } else {
+                let group = SystemConfig::fixed(&servers).or_search(search);
+                settings.groups.push(group);
+            }
+        }
+        settings
+    }
+
+    /// The node's groups, and then the `system`.
+    pub(super) fn before(&self, system: SystemConfig) -> Groups {
+        let system = system.or_search(self.domains.iter().map(String::as_str));
+        Groups::new(self.groups.iter().cloned().chain([system]))
+    }
 }
 
 /// The groups of servers in the order of use. The system's is the last.

@@ -104,8 +104,11 @@ impl SystemConfig {
         }
     }
 
-    pub(super) fn with_search<'a>(mut self, domains: impl Iterator<Item = &'a str>) -> Self {
-        self.search = domains.filter_map(complete).take(MAX_SEARCH).collect();
+    /// Uses `domains` as the search list, unless there is one.
+    pub(super) fn or_search<'a>(mut self, domains: impl Iterator<Item = &'a str>) -> Self {
+        if self.search.is_empty() {
+            self.search = domains.filter_map(complete).take(MAX_SEARCH).collect();
+        }
         self
     }
 

@@ -325,6 +325,40 @@ async fn timeout_and_attempts_limit_a_silent_server() {
     }
 }
 
+fn settings(text: &str) -> of_node::Settings {
+    of_node::Settings::read(&Env::from_iter([("TRUNKLINE_NAME_SERVERS", text)]))
+}
+
+/// The addresses that `groups` find for `name`.
+async fn ask_groups(
+    groups: &of_node::Groups,
+    name: &str,
+    kind: RecordType,
+) -> Result<String, DnsFailure> {
+    let name = Name::from_str_relaxed(name).unwrap();
+    let until = Instant::now() + Duration::from_secs(60);
+    let found = groups.resolve(&name, kind, until).await?;
+    let ips = found.data.iter().filter_map(records::address);
+    Ok(ips.map(|ip| ip.to_string()).collect())
+}
+
+#[tokio::test]
+async fn domain_of_the_node_completes_a_name_unless_the_system_has_a_search_list() {
+    let (address, _) = server(|name, _| match name {
+        "workers.shop.test." => Say::Here("10.0.0.1"),
+        "workers.corp.test." => Say::Here("10.0.0.2"),
+        _ => Say::Code(ResponseCode::NXDomain),
+    })
+    .await;
+    for (conf, expected) in [("", "10.0.0.1"), ("search corp.test", "10.0.0.2")] {
+        let mut system = SystemConfig::read(conf.as_bytes());
+        system.servers = vec![address];
+        let groups = settings(";shop.test").before(system);
+        let found = ask_groups(&groups, "workers", RecordType::A).await;
+        assert_eq!(found.unwrap(), expected);
+    }
+}
+
 /// The addresses of `app` from two groups of servers, which have these answers for its A records.
 async fn of_groups(says: [fn() -> Say; 2], kind: RecordType) -> Result<String, DnsFailure> {
     let (own, _) = server(move |name, kind| match (name, kind) {
@@ -333,15 +367,9 @@ async fn of_groups(says: [fn() -> Say; 2], kind: RecordType) -> Result<String, D
     })
     .await;
     let (other, _) = server(move |_, _| says[1]()).await;
-    let text = format!("{own};consul\n;no.server\n{other};");
-    let groups = of_node::groups(&Env::from_iter([("TRUNKLINE_NAME_SERVERS", text)]));
-    let groups = of_node::Groups::new(groups);
-
-    let name = Name::from_str_relaxed("app").unwrap();
-    let until = Instant::now() + Duration::from_secs(60);
-    let found = groups.resolve(&name, kind, until).await?;
-    let ips = found.data.iter().filter_map(records::address);
-    Ok(ips.map(|ip| ip.to_string()).collect())
+    let text = format!("{own};consul\n;");
+    let groups = settings(&text).before(SystemConfig::fixed(&[other]));
+    ask_groups(&groups, "app", kind).await
 }
 
 #[tokio::test]
