@@ -12,6 +12,7 @@ use super::families::GRACE;
 use super::message::{Found, MAX_ALIASES, Question, Reply};
 use super::race::{Race, TWO_TURNS};
 use super::servers::SystemConfig;
+use super::silence;
 use super::verdict::{Flaw, Said, Verdict};
 
 /// The result for one name.
@@ -43,6 +44,22 @@ impl Upstream {
         let mut tried = Vec::new();
         let found = self.search(name, kind, until, &mut tried).await;
         found.map_err(|verdicts| DnsFailure::Servers { verdicts, tried })
+    }
+
+    /// Whether each server has been silent for about `wait`, with no answer since.
+    pub(super) fn has_missed(&self, wait: Duration) -> bool {
+        let mut servers = self.config.servers.iter();
+        servers.all(|server| silence::has_missed(*server, wait))
+    }
+
+    /// Notes that a lookup has had no result since it was `sent`. That is ignored for a server that
+    /// has answered meanwhile.
+    pub(super) fn note_miss(&self, name: &Name, kind: RecordType, sent: Instant) {
+        let name = self.config.candidates(name).swap_remove(0);
+        let question = Question { name, kind };
+        for server in &self.config.servers {
+            silence::missed(*server, &question, sent);
+        }
     }
 
     /// Tries all names that `name` can stand for. The first one with records is used, whatever

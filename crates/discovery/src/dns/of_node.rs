@@ -22,7 +22,7 @@ use crate::env::Env;
 const VARIABLE: &str = "TRUNKLINE_NAME_SERVERS";
 
 /// Longer than a group waits for its first server, and shorter than the child waits at the boot.
-const HEAD_START: Duration = Duration::from_secs(3);
+pub(super) const HEAD_START: Duration = Duration::from_secs(3);
 
 /// The targets of SRV records come and go, so the memory of names has a bound.
 const MAX_NAMES: usize = 1024;
@@ -86,41 +86,51 @@ impl Groups {
         if let [only] = &self.all[..] {
             return only.resolve(name, kind, until).await;
         }
-        let (owner, first_useful) = {
-            let knew = self.knew();
-            (knew.get(name).copied(), knew.values().min().copied())
-        };
+        // The lookup of the other family runs at the same time, and may find the owner first.
+        let owner = || self.knew().get(name).copied();
         let is_outage = |it: &Result<_, _>| it.as_ref().is_err_and(DnsFailure::is_transient);
 
         let mut results = Vec::new();
-        let mut waiting = self.all.iter().enumerate();
         let mut running = FuturesUnordered::new();
-        let mut head_start = HEAD_START;
+        let mut asked = 0;
         loop {
-            if let Some((index, group)) = waiting.next() {
-                running.push(async move { (index, ask(group, name, kind, until).await) });
-                head_start = match Some(index) {
-                    this if this == owner => Duration::MAX,
+            let has_ended = |group| results.iter().any(|(index, _)| *index == group);
+            let awaits_owner = owner().is_some_and(|it| it < asked && !has_ended(it));
+            let mut head_start = Duration::MAX;
+            if let Some(group) = self.all.get(asked).filter(|_| !awaits_owner) {
+                running.push(async move { (asked, ask(group, name, kind, until).await) });
+                asked += 1;
+                head_start = match group.has_missed(HEAD_START) {
                     // A group that is silent for good must not delay each lookup.
-                    this if this < first_useful => GRACE,
-                    _ => HEAD_START,
+                    true => GRACE,
+                    false => HEAD_START,
                 };
             }
-            match timeout(head_start, running.next()).await {
-                Ok(Some((index, (result, true)))) => {
+
+            let sent = Instant::now();
+            let (index, (result, knows)) = match timeout(head_start, running.next()).await {
+                Ok(Some(answer)) => answer,
+                Ok(None) => break,
+                Err(_) if head_start == HEAD_START => {
+                    self.all[asked - 1].note_miss(name, kind, sent);
+                    continue;
+                }
+                Err(_) => continue,
+            };
+            let is_owner = Some(index) == owner();
+            match knows {
+                Knows::Yes => {
                     self.remember(name, index);
                     return result;
                 }
-                Ok(Some((index, (result, _)))) if Some(index) == owner && is_outage(&result) => {
-                    return result;
-                }
-                Ok(Some((index, (result, _)))) => results.push((index, result)),
-                Ok(None) => break,
-                Err(_) => {}
+                Knows::Perhaps if is_owner => return result,
+                Knows::No if is_owner && is_outage(&result) => return result,
+                Knows::Perhaps | Knows::No => results.push((index, result)),
             }
         }
 
         // Unless a group has known the name, one that fails may have it.
+        let owner = owner();
         let rank = |(index, it): &(usize, _)| (Some(*index) != owner, !is_outage(it), *index);
         let best = results.into_iter().min_by_key(rank);
         best.map_or(Err(DnsFailure::NoAddress), |(_, result)| result)
@@ -139,22 +149,33 @@ impl Groups {
     }
 }
 
+/// Whether a group knows a name.
+enum Knows {
+    Yes,
+    No,
+    /// It has no addresses of this family, and the question for the other one failed.
+    Perhaps,
+}
+
 /// The result, and whether the group knows the name. Addresses of the other family show that too.
 async fn ask(
     group: &Upstream,
     name: &Name,
     kind: RecordType,
     until: Instant,
-) -> (Result<Found, DnsFailure>, bool) {
-    let has_records = |it: &Result<Found, _>| it.as_ref().is_ok_and(|it| !it.data.is_empty());
+) -> (Result<Found, DnsFailure>, Knows) {
     let result = group.resolve(name, kind, until).await;
-    let is_known = has_records(&result);
-    let other = match kind {
-        _ if is_known || result.is_err() => return (result, is_known),
-        RecordType::A => RecordType::AAAA,
-        RecordType::AAAA => RecordType::A,
-        _ => return (result, false),
+    let other = match (&result, kind) {
+        (Ok(found), _) if !found.data.is_empty() => return (result, Knows::Yes),
+        (Ok(_), RecordType::A) => RecordType::AAAA,
+        (Ok(_), RecordType::AAAA) => RecordType::A,
+        _ => return (result, Knows::No),
     };
-    let other = timeout(GRACE, group.resolve(name, other, until)).await;
-    (result, other.is_ok_and(|it| has_records(&it)))
+    let knows = match timeout(HEAD_START, group.resolve(name, other, until)).await {
+        Ok(Ok(found)) if found.data.is_empty() => Knows::No,
+        Ok(Ok(_)) => Knows::Yes,
+        Ok(Err(why)) if why.is_missing_name() => Knows::No,
+        Ok(Err(_)) | Err(_) => Knows::Perhaps,
+    };
+    (result, knows)
 }

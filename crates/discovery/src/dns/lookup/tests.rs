@@ -18,6 +18,8 @@ enum Say {
     Late(&'static str),
     /// The name exists, without such records.
     Empty,
+    /// That answer after 0.3 s.
+    Slow(Box<Self>),
     Code(ResponseCode),
     Silence,
 }
@@ -40,7 +42,11 @@ async fn server(
             let kind = message.queries[0].query_type();
             log.lock().unwrap().push(format!("{kind} {name}"));
 
-            let say = script(&name.to_string(), kind);
+            let mut say = script(&name.to_string(), kind);
+            if let Say::Slow(answer) = say {
+                tokio::time::sleep(Duration::from_millis(300)).await;
+                say = *answer;
+            }
             if let Say::Late(_) = say {
                 tokio::time::sleep(Duration::from_millis(1300)).await;
             }
@@ -54,7 +60,7 @@ async fn server(
                 }
                 Say::Empty => {}
                 Say::Code(code) => message.metadata.response_code = code,
-                Say::Silence => continue,
+                Say::Silence | Say::Slow(_) => continue,
             }
 
             let reply = message.to_vec().unwrap();
@@ -415,4 +421,74 @@ async fn outage_of_the_group_that_knew_a_name_is_not_filled_by_a_public_record()
     assert!(ask().await.is_ok());
     IS_DOWN.set(()).unwrap();
     assert!(ask().await.is_err_and(|why| why.is_transient()));
+}
+
+/// A group of the node with this script, before a public server that knows every name.
+async fn split(script: impl Fn(&str, RecordType) -> Say + Send + 'static) -> of_node::Groups {
+    let (own, _) = server(script).await;
+    let (public, _) = server(|_, kind| match kind {
+        RecordType::A => Say::Here("192.0.2.9"),
+        _ => Say::Here("2001:db8::9"),
+    })
+    .await;
+    of_node::Groups::new([own, public].map(|it| SystemConfig::fixed(&[it])))
+}
+
+#[tokio::test]
+async fn slow_server_of_the_node_outranks_a_public_one_whatever_was_asked_before() {
+    let case = async |(first, kind, expected)| {
+        let groups = split(|name, kind| match (name, kind) {
+            ("app.example.", RecordType::A) => Say::Slow(Say::Here("10.0.0.1").into()),
+            _ => Say::Slow(Say::Empty.into()),
+        })
+        .await;
+        assert_eq!(ask_groups(&groups, first, kind).await.unwrap(), expected);
+        let found = ask_groups(&groups, "app.example.", RecordType::A).await;
+        assert_eq!(found.unwrap(), "10.0.0.1", "after {kind} {first}");
+    };
+    tokio::join!(
+        case(("app.example.", RecordType::AAAA, "")),
+        case(("public.example.", RecordType::A, "192.0.2.9")),
+    );
+}
+
+#[tokio::test]
+async fn failed_question_for_the_other_family_does_not_hand_a_name_over() {
+    let case = async |trouble: fn() -> Say| {
+        let queries = AtomicUsize::new(0);
+        let groups = split(move |_, kind| match kind {
+            RecordType::AAAA => Say::Empty,
+            _ if queries.fetch_add(1, Ordering::Relaxed) == 0 => Say::Here("10.0.0.1"),
+            _ => trouble(),
+        })
+        .await;
+        let ask = async |kind| ask_groups(&groups, "app.example.", kind).await.unwrap();
+        assert_eq!(ask(RecordType::A).await, "10.0.0.1");
+        assert_eq!(ask(RecordType::AAAA).await, "");
+    };
+    tokio::join!(
+        case(|| Say::Silence),
+        case(|| Say::Code(ResponseCode::ServFail))
+    );
+}
+
+#[tokio::test]
+async fn silent_server_of_the_node_loses_its_head_start_until_it_answers() {
+    let is_back = Arc::new(std::sync::OnceLock::new());
+    let switch = Arc::clone(&is_back);
+    let (own, _) = server(move |_, _| match is_back.get() {
+        Some(()) => Say::Here("10.0.0.1"),
+        None => Say::Silence,
+    })
+    .await;
+    let (public, _) = server(|_, _| Say::Here("192.0.2.9")).await;
+    let groups = of_node::Groups::new([own, public].map(|it| SystemConfig::fixed(&[it])));
+    let own = Upstream::new(SystemConfig::fixed(&[own]));
+
+    let found = ask_groups(&groups, "app.internal.", RecordType::A).await;
+    assert_eq!(found.unwrap(), "192.0.2.9");
+    assert!(own.has_missed(of_node::HEAD_START));
+    switch.set(()).unwrap();
+    ask(&own).await.unwrap();
+    assert!(!own.has_missed(of_node::HEAD_START));
 }
