@@ -1,4 +1,4 @@
-//! Hosts that only the node can resolve: the agent connects their nodes all the same.
+//! Hosts that the node resolves in its own way: the agent connects their nodes all the same.
 
 use std::fs;
 use std::process::Command;
@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use anyhow::Result;
 use trunkline_interop::agent::Place;
+use trunkline_interop::dns::{NameServer, Record};
 use trunkline_interop::netns::{Host, Lab};
 use trunkline_interop::otp::Otp;
 use trunkline_interop::{process, wait, workspace};
@@ -18,7 +19,22 @@ const HOSTS: [&str; 2] = ["node-one", "node-two"];
 #[test]
 fn hosts_of_an_inetrc_file_are_resolved_by_the_node() -> Result<()> {
     let lab = Lab::new()?;
+    connects_with_an_inetrc(&lab, &[lab.host(1)?, lab.host(2)?])
+}
+
+#[test]
+fn host_of_an_inetrc_file_takes_precedence_over_dns() -> Result<()> {
+    let lab = Lab::new()?;
     let hosts = [lab.host(1)?, lab.host(2)?];
+    let mut dns = NameServer::start(&lab.host(53)?, 1)?;
+    let elsewhere = dns.host().private();
+    let record = Record::address("node-two.lan.test", elsewhere);
+    dns.serve("lan.test", vec![record])?;
+    hosts[0].resolve_with(&[elsewhere.into()], &["lan.test"])?;
+    connects_with_an_inetrc(&lab, &hosts)
+}
+
+fn connects_with_an_inetrc(lab: &Lab, hosts: &[Host; 2]) -> Result<()> {
     let mut lines = String::from("{lookup, [file]}.\n");
     for (host, name) in hosts.iter().zip(HOSTS) {
         let address = host.private().to_string().replace('.', ",");
@@ -27,8 +43,7 @@ fn hosts_of_an_inetrc_file_are_resolved_by_the_node() -> Result<()> {
     let file = lab.dir().join("inetrc");
     fs::write(&file, lines)?;
     let file = format!("\"{}\"", file.display());
-    agent_connects_the_nodes(&hosts, &["-kernel", "inetrc", &file])?;
-    Ok(())
+    agent_connects_the_nodes(hosts, &["-kernel", "inetrc", &file])
 }
 
 #[test]
@@ -66,5 +81,7 @@ fn agent_connects_the_nodes(hosts: &[Host; 2], args: &[&str]) -> Result<()> {
         (b.eval("nodes()").ok()? == "['a@node-one']").then_some(())
     });
     assert_eq!(agent.codes(NODES[1]), [""; 0], "{}", agent.output());
+    let pang = place.ping(NODES[1])?;
+    assert_eq!(pang.code, "pong", "{}", pang.text);
     Ok(())
 }

@@ -15,12 +15,14 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use trunkline::{Cluster, ClusterEvent, ClusterStatus, NodeEnvironment};
 use trunkline_discovery::strategies::Topology;
+use trunkline_node::Resolve;
 use trunkline_proto::NodeName;
 use trunkline_reconcile::other_image::is_placeholder;
 use trunkline_reconcile::{Membership, PeerState};
 
 pub(crate) use self::local_node::LocalNode;
 use crate::identity::rotation::NodeCookie;
+use crate::names::hosts::HostResolver;
 use crate::status::health::CookieChange;
 use crate::status::{
     AgentStatus, NodeStatus, ReasonStatus, TopologyStatus, millis, pair, unlisted,
@@ -71,6 +73,14 @@ impl LiveStatus {
             .unwrap_or_else(PoisonError::into_inner);
         removed.iter().for_each(|name| drop(known.remove(name)));
         known.extend(strategies(set));
+    }
+
+    /// Resolves the hosts of peers as probes do.
+    pub(crate) fn resolver(&self) -> Arc<dyn Resolve> {
+        match &self.attached {
+            Some(node) => node.resolver(),
+            None => Arc::new(HostResolver::default()),
+        }
     }
 
     /// Sets what `/readyz` requires.

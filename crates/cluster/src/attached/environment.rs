@@ -1,6 +1,8 @@
 //! Environment variables of the attached node.
 
-use std::sync::{PoisonError, RwLock, Weak};
+use std::sync::{Arc, PoisonError, RwLock, Weak};
+
+use trunkline_node::Resolve;
 
 use super::Session;
 use crate::beam::calls::Beam;
@@ -10,6 +12,7 @@ use crate::beam::two_cookies::CookieOwners;
 #[derive(Clone, Debug)]
 pub struct NodeEnvironment {
     pub(super) session: Weak<RwLock<Option<Session>>>,
+    pub(super) resolver: Arc<dyn Resolve>,
 }
 
 impl NodeEnvironment {
@@ -40,6 +43,12 @@ impl NodeEnvironment {
     #[doc(hidden)]
     pub fn agent_process(&self) -> Option<trunkline_node::Process> {
         Some(self.beam()?.node.process())
+    }
+
+    /// See [`super::Attached::resolver`].
+    #[doc(hidden)]
+    pub fn resolver(&self) -> Arc<dyn Resolve> {
+        Arc::clone(&self.resolver)
     }
 
     pub(super) fn beam(&self) -> Option<Beam> {

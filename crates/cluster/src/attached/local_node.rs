@@ -1,5 +1,9 @@
 //! How the attached node dials: the form of its name, and the module that finds its peers.
 
+use std::net::IpAddr;
+use std::time::Duration;
+
+use tokio::time::timeout;
 use trunkline_etf::Term;
 use trunkline_node::Target;
 use trunkline_node::probe::{Depth, ProbeConfig, probe};
@@ -11,6 +15,10 @@ use crate::remote::eval::{Program, Route};
 
 static LOCATE: Program = Program::new(include_str!("locate.erl"));
 
+/// Leaves a probe time for the system's answer when the node is busy. `locate.erl` has the same
+/// limit.
+const LOOKUP_LIMIT: Duration = Duration::from_millis(1500);
+
 /// What doesn't change while the node runs.
 #[derive(Clone, Debug)]
 pub(super) struct LocalNode {
@@ -21,6 +29,8 @@ pub(super) struct LocalNode {
     /// Whether the node was started with `-name` and its host has no dot.
     lacks_dot: bool,
     pub(super) has_epmd_module: bool,
+    /// Whether the node's `lookup` has other methods than the system's resolver, as from an inetrc.
+    has_own_lookup: bool,
     pub(super) is_rust: bool,
 }
 
@@ -32,11 +42,15 @@ impl LocalNode {
         probing: &ProbeConfig,
         is_rust: bool,
     ) -> Result<Self, MemberError> {
-        let ask = async |function| match beam.ask("net_kernel", function, vec![]).await {
+        let ask = async |module, function, args| match beam.ask(module, function, args).await {
             Err(MemberError::Failed(_)) => Ok(Term::nil()),
             answer => answer,
         };
-        let (state, module) = tokio::try_join!(ask("get_state"), ask("epmd_module"))?;
+        let (state, module, lookup) = tokio::try_join!(
+            ask("net_kernel", "get_state", vec![]),
+            ask("net_kernel", "epmd_module", vec![]),
+            ask("inet_db", "res_option", vec![Term::atom("lookup")]),
+        )?;
         let config = ProbeConfig {
             depth: Depth::Epmd,
             ..probing.clone()
@@ -49,6 +63,9 @@ impl LocalNode {
             lacks_dot: target.name.form() == NameForm::Short
                 && domain.is_some_and(|it| it.is_atom("longnames")),
             has_epmd_module: module.as_atom().is_some_and(|it| *it != "erl_epmd"),
+            has_own_lookup: lookup
+                .as_list()
+                .is_some_and(|all| all.iter().any(|it| !it.is_atom("native"))),
             is_rust,
             target,
         })
@@ -63,10 +80,23 @@ impl LocalNode {
         }
     }
 
+    /// The address that the node dials for a peer's `host`, if it has its own way to look it up.
+    /// The agent reaches the node's own host without the node.
+    pub(super) async fn own_address_for(&self, beam: &Beam, host: &str) -> Option<IpAddr> {
+        if !self.has_own_lookup || host == self.target.name.host() {
+            return None;
+        }
+        timeout(LOOKUP_LIMIT, beam.address(host)).await.ok()?.ok()?
+    }
+
     /// `peer` with the address and the port that the node's `-epmd_module` gives, if it has one.
+    /// Otherwise the node's own lookup takes precedence over an address from a source.
     pub(super) async fn locate(&self, beam: &Beam, peer: Target) -> Target {
         if !self.has_epmd_module {
-            return peer;
+            return match self.own_address_for(beam, peer.name.host()).await {
+                Some(address) => peer.at(address),
+                None => peer,
+            };
         }
         let route = Route::new(&beam.node, &beam.name, ANSWER_LIMIT);
         let name = Term::binary(peer.name.as_str().as_bytes().to_vec());

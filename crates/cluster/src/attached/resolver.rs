@@ -1,4 +1,4 @@
-//! Resolves hosts that only the attached node can resolve. It may have its own hosts file
+//! Resolves hosts as the attached node does. It may have its own hosts file
 //! (`ERL_INETRC`) or an `-epmd_module`.
 
 use std::io;
@@ -11,7 +11,8 @@ use trunkline_node::Resolve;
 
 use super::Session;
 
-/// Asks `first`, and then the attached node if that finds nothing.
+/// Asks `first`, and then the attached node if that finds nothing. A node with its own `lookup` is
+/// asked before `first`, because it may dial another address.
 #[derive(Debug)]
 pub(super) struct NodeResolver {
     pub(super) first: Arc<dyn Resolve>,
@@ -23,6 +24,9 @@ pub(super) struct NodeResolver {
 impl Resolve for NodeResolver {
     fn resolve<'a>(&'a self, host: &'a str) -> BoxFuture<'a, io::Result<Vec<IpAddr>>> {
         async move {
+            if let Some(address) = self.ask_own_lookup(host).await {
+                return Ok(vec![address]);
+            }
             let found = self.first.resolve(host).await;
             if found.as_ref().is_ok_and(|found| !found.is_empty()) {
                 return found;
@@ -37,12 +41,19 @@ impl Resolve for NodeResolver {
 }
 
 impl NodeResolver {
+    async fn ask_own_lookup(&self, host: &str) -> Option<IpAddr> {
+        let (local, beam) = self.with_session(|it| (it.local.clone(), it.beam.clone()))?;
+        local.own_address_for(&beam, host).await
+    }
+
     async fn ask_node(&self, host: &str) -> Option<IpAddr> {
-        let session = self.session.upgrade()?;
-        let beam = {
-            let session = session.read().unwrap_or_else(PoisonError::into_inner);
-            session.as_ref()?.beam.clone()
-        };
+        let beam = self.with_session(|it| it.beam.clone())?;
         beam.address(host).await.ok()?
+    }
+
+    fn with_session<T>(&self, read: impl FnOnce(&Session) -> T) -> Option<T> {
+        let session = self.session.upgrade()?;
+        let session = session.read().unwrap_or_else(PoisonError::into_inner);
+        session.as_ref().map(read)
     }
 }
