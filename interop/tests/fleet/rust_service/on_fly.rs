@@ -79,7 +79,9 @@ fn guides_example_joins_both_images_of_an_app_without_a_warning() -> Result<()> 
     wait::stays("no node warns", PAST_NEXT_POLL, || {
         let (log, of_app) = (service.output(), [1, 2].map(|n| fly.warnings(n)).concat());
         let is_quiet = !log.contains(" WARN ") && of_app.is_empty();
-        is_quiet.then_some(()).ok_or(format!("{log}\n{of_app:#?}"))
+        is_quiet
+            .then_some(())
+            .ok_or_else(|| format!("{log}\n{of_app:#?}"))
     });
     Ok(())
 }
