@@ -13,7 +13,12 @@ const PATIENCE: Duration = Duration::from_secs(120);
 
 #[track_caller]
 fn attaches(agent: &Agent) {
-    let attached = wait::within(PATIENCE, || agent.output().find("attached"));
+    let attached = wait::within(PATIENCE, || {
+        agent
+            .lines()
+            .into_iter()
+            .find(|it| it.starts_with("INFO attached · "))
+    });
     assert!(attached.is_some(), "{}", agent.output());
 }
 
