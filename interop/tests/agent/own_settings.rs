@@ -52,6 +52,23 @@ fn exec_finds_an_epmd_that_leaves_out_the_address_of_the_name() -> Result<()> {
     Ok(())
 }
 
+#[test]
+fn exec_skips_a_silent_listener_on_the_fixed_port_of_another_interface() -> Result<()> {
+    let lab = Lab::new()?;
+    let host = lab.host(1)?;
+    host.add_to_hosts("127.0.1.1 web1.lan.test\n")?;
+    let other = Otp::on(&host, "other@10.20.0.1", COOKIE, &[])?;
+    other.eval("{ok, S} = gen_tcp:listen(9100, [{ip, {127,0,0,1}}, {backlog, 128}]), gen_tcp:controlling_process(S, spawn(timer, sleep, [infinity]))")?;
+    let name = "app@web1.lan.test";
+    let place = Place::new(&host, name, COOKIE);
+    place.list(&[name])?;
+    let mut exec = place.command(&["exec", "--", "erl", "-noinput", "-name", name]);
+    exec.args(["-setcookie", COOKIE, "-erl_epmd_port", "9100"])
+        .args(["-kernel", "inet_dist_use_interface", "{10,20,0,1}"]);
+    attaches(&Agent::of(host.start(exec, "agent.log")?));
+    Ok(())
+}
+
 /// The flags override the locale, so the first form that the agent offers may be the wrong one.
 #[test]
 fn exec_and_commands_offer_the_form_of_the_cookie_that_the_node_digests() -> Result<()> {

@@ -28,7 +28,9 @@ pub(super) async fn find(node: &Target, is_here: bool, probing: &ProbeConfig) ->
         None if is_here && leads_elsewhere().await => &[V4, V6],
         None => &[],
     };
-    first_with_node(addresses, node, is_here, probing).await
+    // Our node may be busy, or not allow the name of a probe.
+    let is_ours = |why: &Reason| is_here && (is_silent(why) || is_not_allowed(why));
+    first_with_node(addresses, node, is_ours, probing).await
 }
 
 /// The address of this host at which the node answers, if its host name leads to loopback and it
@@ -70,13 +72,29 @@ pub(super) async fn find_interface(
     let usable = interfaces.iter().filter(|it| !it.is_link_local());
     let mut addresses = Vec::from_iter(usable.map(if_addrs::Interface::ip));
     addresses.sort_by_key(|ip| (ip.is_ipv6(), !ip.is_loopback()));
-    first_with_node(&addresses, node, is_here, probing).await
+    // A silent listener may be any program that has the node's port on another interface.
+    let is_ours = |why: &Reason| is_here && is_not_allowed(why);
+    first_with_node(&addresses, node, is_ours, probing).await
 }
 
+const fn is_silent(why: &Reason) -> bool {
+    matches!(
+        why,
+        Reason::Timeout {
+            step: Step::Tls | Step::Greeting
+        }
+    )
+}
+
+const fn is_not_allowed(why: &Reason) -> bool {
+    matches!(why, Reason::NotAllowed { .. })
+}
+
+/// The first address at which the node greets, or a probe fails for a reason that `is_ours` accepts.
 async fn first_with_node(
     addresses: &[IpAddr],
     node: &Target,
-    is_here: bool,
+    is_ours: impl Fn(&Reason) -> bool,
     probing: &ProbeConfig,
 ) -> Option<IpAddr> {
     let config = ProbeConfig {
@@ -86,13 +104,7 @@ async fn first_with_node(
     for &address in addresses {
         match probe(&config, &node.clone().at(address)).await.result {
             Ok(_) => return Some(address),
-            // Our node is busy, or doesn't allow the name of a probe.
-            Err(
-                Reason::Timeout {
-                    step: Step::Tls | Step::Greeting,
-                }
-                | Reason::NotAllowed { .. },
-            ) if is_here => return Some(address),
+            Err(why) if is_ours(&why) => return Some(address),
             Err(_) => {}
         }
     }

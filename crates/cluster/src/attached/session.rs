@@ -37,7 +37,8 @@ pub(super) struct Keeper {
     pub(super) target: Target,
     /// Whether the node runs on this host for certain.
     pub(super) is_here: bool,
-    /// Where the node listens, if not on the loopback address that its name leads to.
+    /// The address at which the node listens. Set only if the node's name resolves to a loopback
+    /// address where nothing listens.
     pub(super) interface: Option<IpAddr>,
     pub(super) probing: ProbeConfig,
     pub(super) cookie: Arc<AgentCookie>,
