@@ -9,6 +9,7 @@ use trunkline_interop::otp::Otp;
 use trunkline_interop::wait;
 
 const COOKIE: &str = "QWERTZUIOPASDFGHJKLYX";
+const BEYOND_ASCII: &str = "tQ4§mZ8£pL2xW7vB9nC3kD6ä";
 const PATIENCE: Duration = Duration::from_secs(120);
 
 #[track_caller]
@@ -69,19 +70,19 @@ fn exec_skips_a_silent_listener_on_the_fixed_port_of_another_interface() -> Resu
     Ok(())
 }
 
-/// The flags override the locale, so the first form that the agent offers may be the wrong one.
+/// The flags override the locale. A node that digests the given bytes refuses nothing.
 #[test]
 fn exec_and_commands_offer_the_form_of_the_cookie_that_the_node_digests() -> Result<()> {
     let lab = Lab::new()?;
-    let latin1 = "tQ4§mZ8£pL2xW7vB9nC3kD6ä";
     let cases = [
-        (latin1, "C.UTF-8", "+fna"),
-        (latin1, "C", "+fna"),
-        (latin1, "C.UTF-8", "+fnl"),
-        (latin1, "C", "+fnu"),
-        ("tQ4€mZ8£pL2xW7vB9nC3kD6ä", "C", "+fna"),
+        (BEYOND_ASCII, "C.UTF-8", "+fna", true),
+        (BEYOND_ASCII, "C", "+fna", false),
+        (BEYOND_ASCII, "C.UTF-8", "+fnl", false),
+        (BEYOND_ASCII, "xx_XX.UTF-8", "+fna", false),
+        (BEYOND_ASCII, "C", "+fnu", true),
+        ("tQ4€mZ8£pL2xW7vB9nC3kD6ä", "C", "+fna", false),
     ];
-    for (n, (cookie, locale, flag)) in (1..).zip(cases) {
+    for (n, (cookie, locale, flag, decodes)) in (1..).zip(cases) {
         let host = lab.host(n)?;
         let name = format!("app@{}", host.private());
         let place = Place::new(&host, &name, cookie);
@@ -91,15 +92,14 @@ fn exec_and_commands_offer_the_form_of_the_cookie_that_the_node_digests() -> Res
         exec.env("LC_ALL", locale);
         let agent = Agent::of(host.start(exec, "agent.log")?);
         attaches(&agent);
+        assert_eq!(place.ping(&name)?.code, "pong", "{locale} {flag}");
+
         let log = agent.output();
-        let was_refused = log.contains("Invalid challenge reply");
-        assert!(flag != "+fna" || !was_refused, "{log}");
+        assert!(decodes || !log.contains("Invalid challenge reply"), "{log}");
         assert!(
             !log.contains("has changed") && !log.contains("tQ4"),
             "{log}"
         );
-
-        assert_eq!(place.ping(&name)?.code, "pong", "{locale} {flag}");
     }
     Ok(())
 }

@@ -152,6 +152,7 @@ fn cookie_beyond_ascii_is_followed_with_a_utf_8_locale() -> Result<()> {
         !log.contains("has changed") && !log.contains("tQ4"),
         "{log}"
     );
+    assert!(!log.contains("Invalid challenge reply"), "{log}");
 
     // Without the variable, the release's script gets the cookie from the agent.
     let mut rpc = site.hosts[0].command(site.hosts[0].dir().join("app/bin/app"));

@@ -47,6 +47,8 @@ pub(crate) struct AgentCookie {
 #[derive(Debug)]
 struct Cookies {
     in_use: Cookie,
+    /// Whether the node has accepted the agent, so that `in_use` has the right form.
+    was_accepted: bool,
     /// The last one that the source had. A restarted node has it again.
     stored: Cookie,
     /// The peers for which another cookie was tried. The hidden nodes keep an entry for each.
@@ -73,6 +75,7 @@ impl AgentCookie {
     ) -> Self {
         let cookies = Mutex::new(Cookies {
             in_use: cookie.clone(),
+            was_accepted: false,
             stored: cookie,
             tried: BTreeSet::new(),
         });
@@ -108,11 +111,15 @@ impl AgentCookie {
         let order = match self.watch_both().and_then(|it| it.borrow().clone()) {
             Some([new, old]) if is_form_of(&in_use, &old) => vec![old, new],
             Some(both) => both.into(),
-            None => vec![in_use],
+            None => vec![in_use.clone()],
         };
-        let offers = Vec::from_iter(order.iter().flat_map(forms));
+        let mut offers = Vec::from_iter(order.iter().flat_map(forms));
+        if self.cookies().was_accepted {
+            offers.sort_by_key(|it| *it != in_use);
+        }
         let (node, cookie) = self.connect_with_either(target, &offers).await?;
         self.switch_to(cookie.clone());
+        self.cookies().was_accepted = true;
         Ok(node)
     }
 

@@ -8,12 +8,16 @@
 
 use trunkline_proto::Cookie;
 
-/// The one or two forms that a node may use for `given`, the likelier one first. This process's
-/// locale only hints at the node's, and the node logs each refusal.
+/// The Elixir package sets this variable when its node decodes.
+const DECODED: &str = "TRUNKLINE_COOKIE_DECODED";
+
+/// The one or two forms that a node may use for `given`. The node logs each refusal, so the given
+/// bytes come first unless it is known to decode. This process's locale doesn't show that: the node
+/// may have `+fnl`, or the locale may not be installed.
 pub fn forms(given: &Cookie) -> Vec<Cookie> {
     let mut all = vec![given.clone()];
     all.extend(decoded(given));
-    if all.len() > 1 && has_utf8_locale() {
+    if all.len() > 1 && std::env::var_os(DECODED).is_some() {
         all.reverse();
     }
     all
@@ -29,10 +33,4 @@ fn decoded(given: &Cookie) -> Option<Cookie> {
     let text = str::from_utf8(given.expose()).ok()?;
     let bytes: Option<Vec<u8>> = text.chars().map(|it| u8::try_from(it).ok()).collect();
     Cookie::new(bytes?).ok().filter(|it| it != given)
-}
-
-fn has_utf8_locale() -> bool {
-    let value = |name| std::env::var(name).ok().filter(|it| !it.is_empty());
-    let locale = ["LC_ALL", "LC_CTYPE", "LANG"].into_iter().find_map(value);
-    locale.is_some_and(|it| it.to_ascii_lowercase().replace('-', "").contains("utf8"))
 }
