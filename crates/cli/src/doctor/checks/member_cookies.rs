@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use trunkline::cookie_forms::forms;
 use trunkline_agent::identity::cookie::MAKE_EQUAL;
 use trunkline_discovery::platform::{FoundCookie, Weakness};
 use trunkline_proto::NodeName;
@@ -17,8 +18,8 @@ use crate::reach::cookie_pair::CookiePair;
 
 const SAME_FOR_ALL: &str = "give all nodes the same cookie, and look for a call of set_cookie";
 
-/// The digests of the new and the old cookie, during a change.
-type Known = Option<[[u8; 16]; 2]>;
+/// The digests of each form of the new and the old cookie, during a change.
+type Known = [Vec<[u8; 16]>; 2];
 
 /// A member that has told its digests.
 struct Member<'a> {
@@ -35,9 +36,10 @@ impl Member<'_> {
     }
 }
 
-fn known(cookies: &CookiePair, challenge: u32) -> Known {
+fn known(cookies: &CookiePair, challenge: u32) -> Option<Known> {
     let both = [&cookies.new, cookies.old.as_ref()?];
-    Some(both.map(|it| it.secret_cookie.digest(challenge)))
+    let both = both.map(|it| forms(&it.secret_cookie));
+    Some(both.map(|forms| forms.iter().map(|it| it.digest(challenge)).collect()))
 }
 
 /// A connection outlives a change of the cookie, but cannot be made again.
@@ -55,11 +57,12 @@ pub(super) fn compare(exam: &Examination, answers: &Answers<'_>) -> Vec<Finding>
         })
     });
     let known = session.and_then(|session| known(&session.cookies, cluster.challenge));
-    Vec::from_iter(judge(&Vec::from_iter(members), known))
+    Vec::from_iter(judge(&Vec::from_iter(members), known.as_ref()))
 }
 
-fn judge(members: &[Member<'_>], known: Known) -> Option<Finding> {
-    let is_known = |digest: &[u8; 16]| known.is_some_and(|both| both.contains(digest));
+fn judge(members: &[Member<'_>], known: Option<&Known>) -> Option<Finding> {
+    let which = |digest: &[u8; 16]| known?.iter().position(|forms| forms.contains(digest));
+    let is_known = |digest: &[u8; 16]| which(digest).is_some();
     let third = members.iter().filter(|it| !is_known(&it.digests.own));
     let third = Vec::from_iter(third.map(|it| it.node));
     if known.is_some() && !third.is_empty() {
@@ -76,7 +79,9 @@ fn judge(members: &[Member<'_>], known: Known) -> Option<Finding> {
             };
             let is_mixed = a.digests.own != b.digests.own;
             // The agent of the node with the new cookie chooses the right one when it dials.
-            let is_changing = is_mixed && is_known(&of_a) && is_known(&of_b);
+            let is_changing = which(&a.digests.own) != which(&b.digests.own)
+                && is_known(&of_a)
+                && is_known(&of_b);
             if of_a != of_b && !is_changing {
                 pairs.push(format!("{} and {}", a.node, b.node));
                 own_differ |= is_mixed && known.is_none();
@@ -155,14 +160,16 @@ pub(super) fn change(exam: &Examination) -> Option<CookieChange> {
         let own = match member.facts() {
             Some(facts) => facts.secret_digests.as_ref().map(|it| it.own),
             // It can't evaluate Erlang, but its handshake has shown the cookie.
-            None if !member.is_silent() && is_direct() => {
-                Some(if cookies.uses_old(node) { old } else { new })
-            }
+            None if !member.is_silent() && is_direct() => Some(if cookies.uses_old(node) {
+                old[0]
+            } else {
+                new[0]
+            }),
             None => None,
         };
         let group = match own {
-            Some(own) if own == new => &mut change.new,
-            Some(own) if own == old => &mut change.old,
+            Some(own) if new.contains(&own) => &mut change.new,
+            Some(own) if old.contains(&own) => &mut change.old,
             Some(_) => &mut change.neither,
             None => &mut change.unknown,
         };
@@ -192,11 +199,9 @@ pub(super) fn of_change(exam: &Examination) -> Vec<Finding> {
 mod tests {
     use super::*;
 
-    const BOTH: Known = Some([[b'n'; 16], [b'o'; 16]]);
-
     /// Judges the connected members `a@h` and `b@h`. Each has a letter for its own cookie, and one
     /// for the cookie that it uses for the other.
-    fn judged(a: &[u8; 2], b: &[u8; 2], known: Known) -> String {
+    fn judged(a: &[u8; 2], b: &[u8; 2], known: Option<&Known>) -> String {
         let names: [NodeName; 2] = ["a@h", "b@h"].map(|name| name.parse().unwrap());
         let digests = [(a, 1), (b, 0)].map(|(&[own, used], peer)| Digests {
             own: [own; 16],
@@ -214,18 +219,23 @@ mod tests {
 
     #[test]
     fn change_of_the_cookie_passes_and_a_third_cookie_fails() {
+        // `O` is the other form of the old cookie.
+        let both = [vec![[b'n'; 16]], vec![[b'o'; 16], [b'O'; 16]]];
+        let both = Some(&both);
+        assert_eq!(judged(b"nO", b"OO", both), "");
         assert_eq!(judged(b"nn", b"nn", None), "");
-        assert_eq!(judged(b"no", b"oo", BOTH), "");
-        assert_eq!(judged(b"nn", b"oo", BOTH), "");
+        assert_eq!(judged(b"no", b"oo", both), "");
+        assert_eq!(judged(b"nn", b"oo", both), "");
         assert!(judged(b"no", b"oo", None).starts_with("Ok: the cookies differ, but"));
         assert!(judged(b"nn", b"oo", None).ends_with("differ: one on a@h; another on b@h"));
         assert_eq!(
-            judged(b"nx", b"xx", BOTH),
+            judged(b"nx", b"xx", both),
             "Failed: neither the new cookie nor the old one on b@h"
         );
         let pair = "Failed: members cannot reconnect, they have different cookies for each other: a@h and b@h";
-        assert_eq!(judged(b"no", b"nn", BOTH), pair);
-        assert_eq!(judged(b"nx", b"oo", BOTH), pair);
+        assert_eq!(judged(b"no", b"nn", both), pair);
+        assert_eq!(judged(b"nx", b"oo", both), pair);
         assert_eq!(judged(b"nx", b"nn", None), pair);
+        assert_eq!(judged(b"oo", b"OO", both), pair);
     }
 }
