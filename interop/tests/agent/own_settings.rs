@@ -1,5 +1,6 @@
 //! `exec` and `run` attach to a node whose address or cookie differs from what they can read.
 
+use std::fs;
 use std::time::Duration;
 
 use anyhow::Result;
@@ -99,6 +100,49 @@ fn exec_and_commands_offer_the_form_of_the_cookie_that_the_node_digests() -> Res
         assert!(
             !log.contains("has changed") && !log.contains("tQ4"),
             "{log}"
+        );
+    }
+    Ok(())
+}
+
+#[test]
+fn change_from_a_cookie_beyond_ascii_keeps_one_cluster() -> Result<()> {
+    let lab = Lab::new()?;
+    let cases = [["+fnu", "+fnu"], ["+fnl", "+fnl"], ["+fnl", "+fnu"]];
+    for (n, [old_flag, new_flag]) in (1..).zip(cases) {
+        let hosts = [lab.host(2 * n)?, lab.host(2 * n + 1)?];
+        let names = hosts.each_ref().map(|it| format!("app@{}", it.private()));
+        let start = |n: usize, flag: &str, cookie: &str, config: &str| -> Result<_> {
+            let place = Place::new(&hosts[n], &names[n], cookie);
+            fs::write(hosts[n].dir().join("trunkline.toml"), config)?;
+            let name = &names[n];
+            let script =
+                format!("exec erl {flag} -noinput -name {name} -setcookie $RELEASE_COOKIE");
+            let mut exec = place.command(&["exec", "--", "sh", "-c", &script]);
+            exec.env("OLD_COOKIE", BEYOND_ASCII);
+            let agent = Agent::of(hosts[n].start(exec, "agent.log")?);
+            attaches(&agent);
+            Ok((place, agent))
+        };
+        let list = format!("[topologies.fixed]\nstrategy = 'epmd'\nhosts = {names:?}\n");
+        let _old = start(0, old_flag, BEYOND_ASCII, &list)?;
+        let both = "[node]\ncookie = [{ env = 'RELEASE_COOKIE' }, { env = 'OLD_COOKIE' }]\n";
+        let (place, agent) = start(1, new_flag, COOKIE, &format!("{both}{list}"))?;
+        let joined = wait::within(PATIENCE, || {
+            (agent.count("connected", &names[0]) > 0).then_some(())
+        });
+        assert!(
+            joined.is_some(),
+            "{old_flag} {new_flag}: {}",
+            agent.output()
+        );
+
+        let mut doctor = place.command(&["doctor", "--timeout=60s"]);
+        let said = doctor.env("OLD_COOKIE", BEYOND_ASCII).output()?;
+        let said = String::from_utf8_lossy(&said.stdout);
+        assert!(
+            said.contains("old cookie") && !said.contains("neither"),
+            "{said}"
         );
     }
     Ok(())

@@ -14,7 +14,7 @@ use trunkline_proto::{Cookie, NodeName, Reason};
 
 use super::calls::Beam;
 use crate::member::MemberEvent;
-use crate::remote::cookie_forms::{forms, is_form_of};
+use crate::remote::cookie_forms::{decoded, forms, is_form_of};
 use crate::remote::hidden_nodes::HiddenNodes;
 
 /// Reads the cookie of a node again.
@@ -96,11 +96,13 @@ impl AgentCookie {
     }
 
     /// The new and the old cookie, while there are two. The node's own is in the form that it uses.
-    pub(crate) fn both(&self) -> Option<[Cookie; 2]> {
+    /// The other one is in the form of a node that `decodes`, or as given.
+    pub(crate) fn both(&self, decodes: bool) -> Option<[Cookie; 2]> {
         let both = self.watch_both()?.borrow().clone()?;
         let in_use = self.in_use();
         Some(both.map(|it| match is_form_of(&in_use, &it) {
             true => in_use.clone(),
+            false if decodes => decoded(&it).unwrap_or(it),
             false => it,
         }))
     }

@@ -29,7 +29,7 @@ pub fn is_form_of(used: &Cookie, given: &Cookie) -> bool {
 }
 
 /// The Latin-1 form of a UTF-8 cookie, if it has one that differs.
-fn decoded(given: &Cookie) -> Option<Cookie> {
+pub(crate) fn decoded(given: &Cookie) -> Option<Cookie> {
     let text = str::from_utf8(given.expose()).ok()?;
     let bytes: Option<Vec<u8>> = text.chars().map(|it| u8::try_from(it).ok()).collect();
     Cookie::new(bytes?).ok().filter(|it| it != given)

@@ -79,6 +79,8 @@ pub(crate) struct TwoCookies {
 
 #[derive(Debug, Default)]
 struct State {
+    /// Whether the nodes with the other cookie have decoded it. Only set if it has two forms.
+    decodes: Option<bool>,
     /// The old cookie that the node has got, and the process whose end takes it back.
     lent: Option<(Cookie, Process)>,
     last: Option<Prepared>,
@@ -122,7 +124,17 @@ impl TwoCookies {
 
     /// Whether the agent has two cookies now.
     pub(crate) fn is_on(&self) -> bool {
-        self.cookie.both().is_some()
+        self.cookie.both(false).is_some()
+    }
+
+    /// The new and the old cookie as the nodes digest them. Until a peer shows otherwise, all are
+    /// expected to decode as the local node does.
+    async fn both(&self, state: &mut State) -> Option<[Cookie; 2]> {
+        if state.decodes.is_none() && self.cookie.both(true) != self.cookie.both(false) {
+            let encoding = self.beam.ask("file", "native_name_encoding", vec![]).await;
+            state.decodes = encoding.ok().map(|it| it.is_atom("utf8"));
+        }
+        self.cookie.both(state.decodes == Some(true))
     }
 
     pub(crate) fn owners(&self) -> CookieOwners {
@@ -136,17 +148,33 @@ impl TwoCookies {
         peer: &Target,
         is_whole: bool,
     ) -> Result<Option<Admitted<'_>>, Reason> {
-        let Some([new, old]) = self.cookie.both() else {
+        if !self.is_on() {
             return Ok(None);
-        };
+        }
 
         let mut state = self.state.lock().await;
+        let Some([new, old]) = self.both(&mut state).await else {
+            return Ok(None);
+        };
         self.lend(&mut state, &old).await;
 
         let is_old = state.had_old_cookie(&peer.name);
         let order = if is_old { [&old, &new] } else { [&new, &old] };
-        let (caller, cookie) = self.cookie.connect_with_either(peer, order).await?;
-        if *cookie == old {
+        // One deploy may change both the cookie and the locale.
+        let decodes = state.decodes == Some(true);
+        let others = self.cookie.both(!decodes);
+        let mut offers = Vec::from(order);
+        offers.extend(others.iter().flatten().filter(|it| !order.contains(it)));
+        let (caller, cookie) = self.cookie.connect_with_either(peer, offers).await?;
+        let old = match &others {
+            Some([_, old]) if !order.contains(&cookie) => {
+                state.decodes = Some(!decodes);
+                self.lend(&mut state, old).await;
+                old
+            }
+            _ => &old,
+        };
+        if cookie == old {
             state.by_old.insert(peer.name.clone(), caller.clone());
         }
 
@@ -159,7 +187,7 @@ impl TwoCookies {
                     .prepare(
                         caller,
                         &peer.name,
-                        [cookie, &old],
+                        [cookie, old],
                         is_whole,
                         &mut state.silent,
                     )
@@ -299,15 +327,14 @@ impl TwoCookies {
 
         loop {
             both.mark_unchanged();
-            let cookies = self.cookie.both();
             let counting = async {
-                let Some(cookies) = cookies else {
+                if !self.is_on() {
                     *self.state.lock().await = State::default();
                     *lock(&self.owners) = CookieOwners::default();
                     return pending::<Infallible>().await;
-                };
+                }
                 loop {
-                    let members = self.count(&cookies).await;
+                    let members = self.count().await;
                     sleep(RECOUNT * u32::try_from(members / 8 + 1).unwrap_or(1)).await;
                 }
             };
@@ -321,11 +348,16 @@ impl TwoCookies {
 
     /// Reads who has which cookie, and corrects the local node's entries. Returns the number of
     /// members.
-    async fn count(&self, [new, old]: &[Cookie; 2]) -> usize {
+    async fn count(&self) -> usize {
         let caller = &self.beam.node;
         let me = &self.beam.name;
         let challenge = rand::random();
-        self.lend(&mut *self.state.lock().await, old).await;
+        let mut state = self.state.lock().await;
+        let Some([new, old]) = self.both(&mut state).await else {
+            return 0;
+        };
+        self.lend(&mut state, &old).await;
+        drop(state);
 
         let mesh = read_mesh(caller, me, &self.cookie.in_use(), challenge, |_| {
             MEMBER_LIMIT
