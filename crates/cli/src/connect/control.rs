@@ -27,8 +27,9 @@ const MAX_PACKET: u32 = 4096;
 
 pub(crate) struct Control {
     pub(crate) listener: UnixListener,
-    /// The cookie of the entry node, and during a change the other one.
+    /// The cookie of the entry node. Then the other one during a change, or else its other form.
     pub(crate) secret_cookies: Vec<Cookie>,
+    pub(crate) has_two_cookies: bool,
     pub(crate) numbers: watch::Receiver<Numbers>,
     pub(crate) unreached: Unreached,
 }
@@ -109,11 +110,11 @@ impl Control {
             let Some(member) = member.filter(|it| self.numbers.borrow().contains_key(it)) else {
                 continue;
             };
-            let what = match (reason, self.secret_cookies.len()) {
+            let what = match (reason, self.has_two_cookies) {
                 ("timeout", _) => {
                     "not reachable: the handshake of the local node timed out; retrying"
                 }
-                (_, 1) => "not reachable: the handshake of the local node failed",
+                (_, false) => "not reachable: the handshake of the local node failed",
                 _ => "not reachable: the handshake of the local node failed with both cookies",
             };
             let cure = match reason {

@@ -101,9 +101,11 @@ async fn prepare<'a>(
     stderr::write(banner(&reached, &peer.node, &start));
 
     let (sender, numbers) = watch::channel(ports.numbers());
+    let cookies = peer.cookies()?;
     let control = Control {
         listener: folder.listen()?,
-        secret_cookies: peer.cookies()?.order_for(&peer.node),
+        secret_cookies: cookies.order_for(&peer.node),
+        has_two_cookies: cookies.old.is_some(),
         numbers,
         unreached,
     };
