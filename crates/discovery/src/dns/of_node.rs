@@ -2,6 +2,7 @@
 //! `elixir/lib/trunkline/name_servers.ex` is the other end.
 
 use std::collections::HashMap;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -90,15 +91,20 @@ impl Groups {
         let owner = || self.knew().get(name).copied();
         let is_outage = |it: &Result<_, _>| it.as_ref().is_err_and(DnsFailure::is_transient);
 
+        // The last group that got a second question. That question has its own time limit.
+        let asked_twice = &AtomicUsize::new(usize::MAX);
         let mut results = Vec::new();
         let mut running = FuturesUnordered::new();
         let mut asked = 0;
         loop {
             let has_ended = |group| results.iter().any(|(index, _)| *index == group);
-            let awaits_owner = owner().is_some_and(|it| it < asked && !has_ended(it));
+            let is_running = |group| group < asked && !has_ended(group);
+            let must_wait =
+                owner().is_some_and(is_running) || is_running(asked_twice.load(Ordering::Relaxed));
             let mut head_start = Duration::MAX;
-            if let Some(group) = self.all.get(asked).filter(|_| !awaits_owner) {
-                running.push(async move { (asked, ask(group, name, kind, until).await) });
+            if let Some(group) = self.all.get(asked).filter(|_| !must_wait) {
+                let on_empty = move || asked_twice.store(asked, Ordering::Relaxed);
+                running.push(async move { (asked, ask(group, name, kind, until, on_empty).await) });
                 asked += 1;
                 head_start = match group.has_missed(HEAD_START) {
                     // A group that is silent for good must not delay each lookup.
@@ -124,6 +130,9 @@ impl Groups {
                     return result;
                 }
                 Knows::Perhaps if is_owner => return result,
+                // Only a failed question for A is a sign of an outage. Some servers drop each one
+                // for AAAA (RFC 4074 section 4.1), which must not hide the later groups for good.
+                Knows::Perhaps if owner().is_none() && kind == RecordType::AAAA => return result,
                 Knows::No if is_owner && is_outage(&result) => return result,
                 Knows::Perhaps | Knows::No => results.push((index, result)),
             }
@@ -158,11 +167,13 @@ enum Knows {
 }
 
 /// The result, and whether the group knows the name. Addresses of the other family show that too.
+/// Calls `on_empty` before it asks for them.
 async fn ask(
     group: &Upstream,
     name: &Name,
     kind: RecordType,
     until: Instant,
+    on_empty: impl FnOnce(),
 ) -> (Result<Found, DnsFailure>, Knows) {
     let result = group.resolve(name, kind, until).await;
     let other = match (&result, kind) {
@@ -171,6 +182,7 @@ async fn ask(
         (Ok(_), RecordType::AAAA) => RecordType::A,
         _ => return (result, Knows::No),
     };
+    on_empty();
     let knows = match timeout(HEAD_START, group.resolve(name, other, until)).await {
         Ok(Ok(found)) if found.data.is_empty() => Knows::No,
         Ok(Ok(_)) => Knows::Yes,

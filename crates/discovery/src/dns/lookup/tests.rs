@@ -473,6 +473,24 @@ async fn failed_question_for_the_other_family_does_not_hand_a_name_over() {
 }
 
 #[tokio::test]
+async fn first_lookup_is_handed_over_after_a_failed_question_for_aaaa_but_not_for_a() {
+    let case = async |trouble: fn() -> Say, asked, expected: &str| {
+        let groups = split(move |_, kind| match kind == asked {
+            true => Say::Slow(Say::Empty.into()),
+            false => trouble(),
+        })
+        .await;
+        let found = ask_groups(&groups, "app.example.", asked).await;
+        assert_eq!(found.unwrap(), expected, "{asked}");
+    };
+    tokio::join!(
+        case(|| Say::Silence, RecordType::AAAA, ""),
+        case(|| Say::Code(ResponseCode::ServFail), RecordType::AAAA, ""),
+        case(|| Say::Silence, RecordType::A, "192.0.2.9"),
+    );
+}
+
+#[tokio::test]
 async fn silent_server_of_the_node_loses_its_head_start_until_it_answers() {
     let is_back = Arc::new(std::sync::OnceLock::new());
     let switch = Arc::clone(&is_back);
@@ -488,6 +506,18 @@ async fn silent_server_of_the_node_loses_its_head_start_until_it_answers() {
     let found = ask_groups(&groups, "app.internal.", RecordType::A).await;
     assert_eq!(found.unwrap(), "192.0.2.9");
     assert!(own.has_missed(of_node::HEAD_START));
+
+    // The next lookup overtakes one whose silent server still has its head start.
+    let (unknown, _) = server(|_, _| Say::Silence).await;
+    let others = of_node::Groups::new([unknown, public].map(|it| SystemConfig::fixed(&[it])));
+    tokio::select! {
+        biased;
+        _ = ask_groups(&others, "app.internal.", RecordType::A) => panic!("it kept its head start"),
+        found = ask_groups(&groups, "app.internal.", RecordType::A) => {
+            assert_eq!(found.unwrap(), "192.0.2.9");
+        }
+    }
+
     switch.set(()).unwrap();
     ask(&own).await.unwrap();
     assert!(!own.has_missed(of_node::HEAD_START));
