@@ -15,8 +15,8 @@ use crate::remote::eval::{Program, Route};
 
 static LOCATE: Program = Program::new(include_str!("locate.erl"));
 
-/// Leaves a probe time for the system's answer when the node is busy. `locate.erl` has the same
-/// limit.
+/// A busy node costs a dial this time twice: in `locate`, and again in the probe's resolver, where
+/// it must leave time for the system's answer. `locate.erl` has the same limit.
 const LOOKUP_LIMIT: Duration = Duration::from_millis(1500);
 
 /// What doesn't change while the node runs.
@@ -80,21 +80,23 @@ impl LocalNode {
         }
     }
 
-    /// The address that the node dials for a peer's `host`, if it has its own way to look it up.
-    /// The agent reaches the node's own host without the node.
-    pub(super) async fn own_address_for(&self, beam: &Beam, host: &str) -> Option<IpAddr> {
-        if !self.has_own_lookup || host == self.target.name.host() {
-            return None;
+    /// The addresses that the node finds for a peer's `host`, if it has its own way to look it up.
+    /// It dials the first. The agent reaches the node's own host without the node.
+    pub(super) async fn own_addresses_for(&self, beam: &Beam, host: &str) -> Vec<IpAddr> {
+        let is_address = host.parse::<IpAddr>().is_ok();
+        if !self.has_own_lookup || is_address || host == self.target.name.host() {
+            return Vec::new();
         }
-        timeout(LOOKUP_LIMIT, beam.address(host)).await.ok()?.ok()?
+        let found = timeout(LOOKUP_LIMIT, beam.addresses(host)).await;
+        found.ok().and_then(Result::ok).unwrap_or_default()
     }
 
     /// `peer` with the address and the port that the node's `-epmd_module` gives, if it has one.
     /// Otherwise the node's own lookup takes precedence over an address from a source.
     pub(super) async fn locate(&self, beam: &Beam, peer: Target) -> Target {
         if !self.has_epmd_module {
-            return match self.own_address_for(beam, peer.name.host()).await {
-                Some(address) => peer.at(address),
+            return match self.own_addresses_for(beam, peer.name.host()).await.first() {
+                Some(&address) => peer.at(address),
                 None => peer,
             };
         }

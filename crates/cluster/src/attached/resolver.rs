@@ -24,8 +24,8 @@ pub(super) struct NodeResolver {
 impl Resolve for NodeResolver {
     fn resolve<'a>(&'a self, host: &'a str) -> BoxFuture<'a, io::Result<Vec<IpAddr>>> {
         async move {
-            if let Some(address) = self.ask_own_lookup(host).await {
-                return Ok(vec![address]);
+            if let Some(found) = self.ask_own_lookup(host).await {
+                return Ok(found);
             }
             let found = self.first.resolve(host).await;
             if found.as_ref().is_ok_and(|found| !found.is_empty()) {
@@ -41,9 +41,9 @@ impl Resolve for NodeResolver {
 }
 
 impl NodeResolver {
-    async fn ask_own_lookup(&self, host: &str) -> Option<IpAddr> {
+    async fn ask_own_lookup(&self, host: &str) -> Option<Vec<IpAddr>> {
         let (local, beam) = self.with_session(|it| (it.local.clone(), it.beam.clone()))?;
-        local.own_address_for(&beam, host).await
+        Some(local.own_addresses_for(&beam, host).await).filter(|it| !it.is_empty())
     }
 
     async fn ask_node(&self, host: &str) -> Option<IpAddr> {

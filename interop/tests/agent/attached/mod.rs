@@ -6,6 +6,7 @@ mod direct_dials;
 mod full_link;
 mod leaving;
 mod links;
+mod lookups;
 mod mixed_fleet;
 mod names;
 mod reading;
