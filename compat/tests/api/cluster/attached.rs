@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::error::Error;
 use std::fmt::{Debug, Display};
+use std::panic::{RefUnwindSafe, UnwindSafe};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -18,7 +19,7 @@ use trunkline_tls::Tls;
 
 use crate::future;
 
-implements!(NodeEnvironment: Clone + Debug + Send + Sync);
+implements!(NodeEnvironment: Clone + Debug + Send + Sync + UnwindSafe + RefUnwindSafe);
 const _: fn(&NodeEnvironment, &str) =
     |this, variable| future::<Option<String>>(NodeEnvironment::get(this, variable));
 

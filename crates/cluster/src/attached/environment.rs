@@ -1,5 +1,6 @@
 //! Environment variables of the attached node.
 
+use std::panic::{RefUnwindSafe, UnwindSafe};
 use std::sync::{Arc, PoisonError, RwLock, Weak};
 
 use trunkline_node::Resolve;
@@ -14,6 +15,10 @@ pub struct NodeEnvironment {
     pub(super) session: Weak<RwLock<Option<Session>>>,
     pub(super) resolver: Arc<dyn Resolve>,
 }
+
+// The resolver would take these traits away. A lookup that panicked can be repeated.
+impl UnwindSafe for NodeEnvironment {}
+impl RefUnwindSafe for NodeEnvironment {}
 
 impl NodeEnvironment {
     /// The value of a variable. `None` if it isn't set, or the node can't be asked now.
