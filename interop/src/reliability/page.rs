@@ -148,7 +148,9 @@ mod tests {
     #[test]
     fn run_without_the_libraries_keeps_their_cells_and_reaches_the_short_table() {
         let name = "app-rolling-deploy";
-        let cell = |starts: u8, none: u8| format!("duplicate singletons {starts}; none {none}.0 s");
+        let cell = |starts: u8, none: u8| {
+            format!("duplicate singletons {starts}; two 0.0 s; none {none}.0 s")
+        };
         let (table, fault) = (Table::Application, fault(name).unwrap());
         let libraries = [cell(3, 2), cell(0, 30)];
         let all = [[cell(0, 1), cell(0, 1)], libraries.clone()].concat();
@@ -159,6 +161,7 @@ mod tests {
         assert!(page.contains(&row(table, fault, &[package, libraries].concat())));
         let overview = summarise(&overview(), &page).unwrap();
         let short = "three pods | duplicate singletons | 1 | 0 | 3 | **0** |\n\
+                     |  | time with two singletons | 0.0 s | 0.0 s | 0.0 s | 0.0 s |\n\
                      |  | time without a singleton | 9.0 s | 8.0 s | **2.0 s** | 30.0 s |\n";
         assert!(overview.contains(short), "{overview}");
     }
