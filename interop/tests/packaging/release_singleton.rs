@@ -3,6 +3,7 @@
 
 use std::fs;
 use std::net::IpAddr;
+use std::ops::RangeInclusive;
 use std::process::Command;
 
 use anyhow::Result;
@@ -75,6 +76,7 @@ fn rolling_deploys(otp: Release) -> Result<()> {
         assert_eq!(new.call(), "2", "the old copy answers");
         assert!(!new.process.output().contains(STARTS));
 
+        list(&mut dns, n..=n)?;
         old.stop();
         new.until_printed(STARTS);
         assert_eq!(new.call(), "1", "a new copy answers");
@@ -145,6 +147,11 @@ fn passes_mix_test(project: &Project) -> Result<()> {
     Ok(())
 }
 
+fn list(dns: &mut NameServer, hosts: RangeInclusive<u8>) -> Result<()> {
+    let records = hosts.map(|n| Record::address(QUERY, [10, 20, 0, n]));
+    dns.serve("internal", records.collect())
+}
+
 struct Replica {
     app: App,
     process: Process,
@@ -158,8 +165,7 @@ impl Replica {
         let app = built.install(&host);
         let process = app.start(Self::command(&app, "server"));
 
-        let listed = (n.max(2) - 1..=n).map(|n| Record::address(QUERY, [10, 20, 0, n]));
-        dns.serve("internal", listed.collect())?;
+        list(dns, n.max(2) - 1..=n)?;
         Ok(Self { app, process })
     }
 
