@@ -11,19 +11,21 @@ defmodule Trunkline do
 
       config :trunkline, start: :child
 
-  Then put the child into your supervision tree, with a DNS name that resolves to all your hosts. Its place is after
-  your workers, just before the endpoint. If you had `DNSCluster` above them, it moves down:
+  Then put the child into your supervision tree, with a DNS name that resolves to all your hosts. It takes the place
+  of `DNSCluster`:
 
       children = [
-        {Phoenix.PubSub, name: MyApp.PubSub},
-        MyApp.Worker,
         {Trunkline, query: Application.get_env(:my_app, :dns_cluster_query) || :ignore},
+        {Phoenix.PubSub, name: MyApp.PubSub},
         {Trunkline.Singleton, MyApp.Counter},
         MyAppWeb.Endpoint
       ]
 
-  The next child starts when the node has met its peers and knows their `:global` names, or after 5 s.
-  So a worker below the child would miss each peer's `nodeup`. `Trunkline.Singleton` runs a child on one node of the cluster.
+  The next child starts when the node has met its peers and knows their `:global` names, or after 5 s. So children
+  above it start before the node has peers, and children below it start with them.
+  [The place in the tree](../docs/boot.md#the-place-in-the-tree) says which child goes where.
+
+  `Trunkline.Singleton` runs a child on one node of the cluster.
   With `:ignore`, as in development and tests, no agent starts.
 
   The child also takes libcluster's topologies. `child_spec/1` has all options.

@@ -70,7 +70,7 @@ defmodule Trunkline.AgentTest do
   end
 
   test "the crash of a process that a handler has linked to does not end the server of the events" do
-    server = start_supervised!(Trunkline.Events)
+    server = Process.whereis(Trunkline.Events)
     {_, crash} = spawn_monitor(fn -> Process.link(server) && exit(:crash) end)
     assert_receive {:DOWN, ^crash, _, _, :crash}, 60_000
     assert :sys.get_state(server, 60_000) == nil

@@ -28,6 +28,18 @@
       if File.exists?(file("hold")), do: Process.sleep(:infinity), else: state
     end
 
+    @doc "Notes what the package would hand to `:telemetry`."
+    def start_events, do: Process.register(spawn(&note_events/0), Trunkline.Events)
+
+    defp note_events do
+      receive do
+        {:"$gen_cast", {[:alarm, event], alarm}} ->
+          note("[#{event}] trunkline alarm #{alarm.code} of #{alarm.subject}: #{alarm.text}")
+      end
+
+      note_events()
+    end
+
     # The handler of the log.
     def log(%{level: level, msg: {:string, text}}, _config), do: note("[#{level}] #{text}")
     def log(_report, _config), do: :ok
@@ -48,6 +60,7 @@
     import Trunkline.Member, only: [file: 1, note: 1]
 
     def start_link(:unnamed), do: GenServer.start_link(__MODULE__, nil)
+    def start_link(:switched_off), do: note("init") && :ignore
     def start_link(:nested), do: Supervisor.start_link([{__MODULE__, :plain}], strategy: :one_for_one)
 
     def start_link(style) do
@@ -88,6 +101,7 @@ defmodule Trunkline.SingletonClusterTest do
   alias Trunkline.Member
   alias Trunkline.Member.Server
   alias Trunkline.Singleton
+  alias Trunkline.Singleton.Alarm
 
   @moduletag timeout: 180_000
 
@@ -98,6 +112,7 @@ defmodule Trunkline.SingletonClusterTest do
 
   @starts "[info] trunkline: a singleton starts on this node · Trunkline.Member.Server"
   @loses "[info] trunkline: a singleton has lost its name and stops on this node · Trunkline.Member.Server"
+  @declines "[info] trunkline: a singleton returns :ignore on this node, so the nodes try in turn · Trunkline.Member.Server"
 
   setup do
     folder = Path.join(System.tmp_dir!(), "trunkline-singleton-#{System.pid()}-#{System.unique_integer([:positive])}")
@@ -210,6 +225,86 @@ defmodule Trunkline.SingletonClusterTest do
     assert length(errors()) >= 3
   end
 
+  test "a child that crashes every few seconds moves at its fourth crash" do
+    [a, b] = cluster([:a, :b])
+    for node <- [a, b], do: run(node, :plain)
+
+    for starts <- 1..4 do
+      until(fn -> Enum.count(events(), &(&1 == {:a, @starts})) == starts end)
+      # A supervisor with default settings forgets a restart after 5 s.
+      Process.sleep(2_500)
+      call(a, :global, :send, [Server, :crash])
+    end
+
+    until(fn -> {:b, @starts} in events() end)
+    assert [a: "[error] trunkline: a singleton keeps crashing" <> _] = errors()
+  end
+
+  test "failures raise one alarm, which has the last reason and ends with the timer of the last failure" do
+    File.touch!(file("refuse"))
+    [a] = cluster([:a])
+    call(a, Member, :start_events, [])
+    run(a, :plain)
+    until(fn -> state(a).alarm != nil end)
+    first = state(a).timer
+    File.rename!(file("refuse"), file("crash"))
+    until(fn -> List.keymember?(call(a, Alarm, :all, []), "the singleton #{inspect(Server)} keeps crashing", 0) end)
+    File.rm!(file("crash"))
+    until(fn -> state(a).copy != nil and is_pid(call(a, :global, :whereis_name, [Server])) end)
+
+    call(a, :erlang, :send, [server(a), {:timeout, first, :alarm}])
+    last = state(a).timer
+    assert [_] = call(a, Alarm, :all, [])
+    assert call(a, Process, :read_timer, [last]) in 1..60_000
+    call(a, :erlang, :send, [server(a), {:timeout, last, :alarm}])
+
+    until(fn -> length(alarms()) == 2 end)
+
+    alarm =
+      ~s'trunkline alarm singleton_fails of #{inspect(Server)}: the singleton #{inspect(Server)} failed to start: '
+
+    assert alarms() == for(event <- [:raised, :cleared], do: {:a, "[#{event}] " <> alarm <> ~S("no\ndatabase")})
+    assert call(a, Alarm, :all, []) == []
+  end
+
+  test "the alarm can be read while its singleton is busy, and ends with it" do
+    File.touch!(file("refuse"))
+    [a] = cluster([:a])
+    run(a, :plain)
+    until(fn -> state(a).alarm != nil end)
+
+    call(a, :sys, :suspend, [server(a)])
+    assert [{"the singleton Trunkline.Member.Server failed to start" <> _, _fix}] = call(a, Alarm, :all, [])
+    File.rm!(file("refuse"))
+    call(a, Process, :exit, [server(a), :kill])
+    until(fn -> call(a, Alarm, :all, []) == [] end)
+  end
+
+  test "a child that returns :ignore runs on the node where it is switched on" do
+    webs = cluster([:web1, :web2])
+    for web <- webs, do: call(web, Member, :start_application, [[{Singleton, {Server, :switched_off}}]])
+    until(fn -> Enum.all?([:web1, :web2], &(length(Keyword.get_values(runs(), &1)) >= 2)) end)
+
+    run(join(:worker, hd(webs)), :plain)
+    until(fn -> {:worker, @starts} in events() end)
+    assert Enum.sort(events() -- runs()) == [web1: @declines, web2: @declines, worker: @starts]
+    for web <- webs, do: assert(call(web, Alarm, :all, []) == [])
+  end
+
+  test "a second singleton with the same id warns, and one with an id of its own runs" do
+    [a] = cluster([:a])
+    call(a, Member, :start_application, [[{DynamicSupervisor, name: :many}]])
+    start = &({:ok, _} = call(a, DynamicSupervisor, :start_child, [:many, {Singleton, &1}]))
+    start.({Server, :unnamed})
+    until(fn -> {:a, @starts} in events() end)
+
+    start.(Supervisor.child_spec({Server, :unnamed}, id: :other))
+    start.({Server, :unnamed})
+    warnings = fn -> for {:a, "[warning] trunkline: " <> text} <- events(), do: text end
+    until(fn -> warnings.() != [] and length(runs()) == 2 end)
+    assert ["two singletons have one id, so only one runs · Trunkline.Member.Server · " <> _] = warnings.()
+  end
+
   test "the deploy that introduces it leaves one copy, and a cancelled one leaves the old copy alone" do
     for style <- [:plain, :ignore, :adopt, :link, :nested] do
       File.write!(file("events"), "")
@@ -221,7 +316,9 @@ defmodule Trunkline.SingletonClusterTest do
 
       call(old, System, :stop, [])
       until(fn -> {:new, @starts} in events() end)
-      assert {style, events()} == {style, [old: "init", old: "terminate", new: "init", new: @starts]}
+      {declined, others} = Enum.split_with(events(), &(&1 == {:new, @declines}))
+      assert style == :ignore or declined == []
+      assert {style, others} == {style, [old: "init", old: "terminate", new: "init", new: @starts]}
       :peer.stop(new)
     end
   end
@@ -260,16 +357,19 @@ defmodule Trunkline.SingletonClusterTest do
     peer
   end
 
-  # On a busy machine the claim may outlast the boot's wait for it.
+  # On a busy machine the claim may outlast the boot's wait for it. After `:ignore` the name is free again.
   defp run(node, style) do
     call(node, Member, :start_application, [[{Singleton, {Server, style}}]])
-    until(fn -> Enum.any?(call(node, :erpc, :multicall, [nodes(node), :global, :whereis_name, [@name]]), &owned?/1) end)
+    owners = fn -> call(node, :erpc, :multicall, [nodes(node), :global, :whereis_name, [@name]]) end
+    until(fn -> Enum.any?(owners.(), &owned?/1) or state(node).has_declined? end)
     state(node)
   end
 
-  defp state(node) do
+  defp state(node), do: call(node, :sys, :get_state, [server(node)])
+
+  defp server(node) do
     [{_, server, _, _}] = call(node, Supervisor, :which_children, [:tree])
-    call(node, :sys, :get_state, [server])
+    server
   end
 
   defp nodes(node), do: call(node, Node, :list, [[:this, :visible]])
@@ -287,6 +387,7 @@ defmodule Trunkline.SingletonClusterTest do
   end
 
   defp errors, do: Enum.filter(events(), fn {_, event} -> event =~ "[error]" end)
+  defp alarms, do: Enum.filter(events(), fn {_, event} -> event =~ "trunkline alarm" end)
   defp runs, do: Enum.filter(events(), fn {_, event} -> event in ["init", "terminate"] end)
 
   defp until(condition, deadline \\ System.monotonic_time(:second) + 60) do

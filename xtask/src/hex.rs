@@ -142,9 +142,11 @@ fn stage_library(folder: &Path) -> Result<()> {
         &folder.join("priv/trunkline"),
         script.replace("@VERSION@", VERSION).as_bytes(),
     )?;
-    let readme = folder.join("README.md");
-    let text = with_absolute_links(&fs::read_to_string(&readme)?, REPOSITORY);
-    Ok(fs::write(readme, text)?)
+    for page in ["README.md", "lib/trunkline.ex"].map(|it| folder.join(it)) {
+        let text = with_absolute_links(&fs::read_to_string(&page)?, REPOSITORY);
+        fs::write(page, text)?;
+    }
+    Ok(())
 }
 
 fn with_absolute_links(readme: &str, repository: &str) -> String {

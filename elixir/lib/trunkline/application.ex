@@ -20,7 +20,10 @@ defmodule Trunkline.Application do
     Launch.log_wait_for_child()
     launch = Launch.find()
 
-    with {:ok, supervisor} <- Supervisor.start_link(children(launch), strategy: :one_for_one, name: __MODULE__),
+    # A singleton emits events also where the package starts no agent.
+    children = [Trunkline.Events | children(launch)]
+
+    with {:ok, supervisor} <- Supervisor.start_link(children, strategy: :one_for_one, name: __MODULE__),
          :ok <- await(launch) do
       Launch.note_boot()
       if not Node.alive?() and not Launch.by_child?() and Launch.names_peers?(), do: LateDistribution.watch()
@@ -41,7 +44,7 @@ defmodule Trunkline.Application do
 
   defp children(nil), do: []
   defp children({:error, _}), do: []
-  defp children(launch), do: [Trunkline.Events, {Trunkline.Agent, launch}]
+  defp children(launch), do: [{Trunkline.Agent, launch}]
 
   defp await(nil), do: :ok
   defp await({:error, _} = refused), do: refused

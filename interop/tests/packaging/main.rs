@@ -4,6 +4,7 @@
 
 mod debian_package;
 mod docker_guide;
+mod droplets;
 mod firewall_guide;
 mod git_dependency;
 mod hex_package;

@@ -20,7 +20,7 @@ const CHILD: &str =
 #[test]
 fn child_of_the_fly_guide_joins_machines_of_two_images() -> Result<()> {
     let block = |text| block("fly", text);
-    assert!(block("-{DNSCluster, ").contains(&format!("\n+{CHILD},\n")));
+    assert!(block("-{DNSCluster, ").ends_with(&format!("\n+{CHILD},")));
     let folder = tempfile::tempdir()?;
     let project = with_child(folder.path(), &block("node_basename: \"learn\""));
     project.write("rel/env.sh.eex", &block("export RELEASE_NODE="));
@@ -91,7 +91,7 @@ fn block(guide: &str, text: &str) -> String {
 fn with_child(folder: &Path, child: &str) -> Project {
     let project = Project::new(folder);
     project.move_to_child();
-    project.replace("lib/hello/application.ex", CHILD, child);
+    project.replace_child(child);
     project
 }
 

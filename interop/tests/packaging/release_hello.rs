@@ -72,15 +72,23 @@ impl Project {
     pub(crate) fn rename_child(&self) {
         fs::remove_file(self.root.join("lib/dns_cluster.ex")).unwrap();
         let child = line(GUIDE, "{Trunkline, query: App").replace("my_app", "hello");
-        self.replace("lib/hello/application.ex", &format!("{DNS_CLUSTER},"), "");
-        let moved = format!("{child}\nHello.Endpoint");
-        self.replace("lib/hello/application.ex", "Hello.Endpoint", &moved);
+        self.replace(
+            "lib/hello/application.ex",
+            &format!("{DNS_CLUSTER},"),
+            &child,
+        );
         let start = line(GUIDE, "config :trunkline, start:");
         self.replace(
             "config/config.exs",
             "import_config",
             &format!("{start}\nimport_config"),
         );
+    }
+
+    /// Puts `child` in the place of the child of [`move_to_child`](Self::move_to_child).
+    pub(crate) fn replace_child(&self, child: &str) {
+        let moved = DNS_CLUSTER.replace("DNSCluster", "Trunkline");
+        self.replace("lib/hello/application.ex", &moved, child);
     }
 
     /// Adds the dependency and the release step.
@@ -112,6 +120,11 @@ impl Project {
 
     pub(crate) fn write(&self, file: &str, text: &str) {
         fs::write(self.root.join(file), text).unwrap();
+    }
+
+    pub(crate) fn append(&self, file: &str, text: &str) {
+        let before = fs::read_to_string(self.root.join(file)).unwrap();
+        self.write(file, &format!("{before}\n{text}\n"));
     }
 
     pub(crate) fn replace(&self, file: &str, old: &str, new: &str) {

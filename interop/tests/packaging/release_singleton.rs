@@ -1,4 +1,4 @@
-//! An application with a singleton and a worker moves from `dns_cluster` by the README's lines and
+//! An application with a singleton and two workers moves from `dns_cluster` by the README's lines and
 //! the guide "Singletons". Each new replica starts before the old one stops.
 
 use std::fs;
@@ -8,6 +8,7 @@ use std::process::Command;
 
 use anyhow::Result;
 use rustix::process::Signal;
+use serde_json::Value;
 use trunkline_interop::dns::{NameServer, Record};
 use trunkline_interop::netns::Lab;
 use trunkline_interop::otp::Release;
@@ -24,9 +25,21 @@ const QUERY: &str = "hello.internal";
 
 const STARTS: &str = "[info] trunkline: a singleton starts on this node · Hello.Counter";
 
-/// A child of the README. It sends its node's name to its twin on each new peer.
+/// The README's worker. Like Oban's global peer, it leads if it gets a lock at its start.
 const WORKER: &str = r#"
 defmodule Hello.Worker do
+  use Agent
+
+  def start_link(_) do
+    Agent.start_link(fn -> IO.puts("leads: #{:global.set_lock({__MODULE__, self()}, [node() | Node.list()], 0)}") end)
+  end
+end
+"#;
+
+/// It learns of peers only by `nodeup`, so it stands above the library. It sends its node's name to
+/// its twin on each new peer.
+const CACHE: &str = r#"
+defmodule Hello.Cache do
   use GenServer
 
   def start_link(_), do: GenServer.start_link(__MODULE__, nil, name: __MODULE__)
@@ -71,6 +84,8 @@ fn rolling_deploys(otp: Release) -> Result<()> {
     // The first deploy introduces the singleton, and the second is an ordinary one.
     for n in [2, 3] {
         let new = Replica::start(&lab, n, &after, &mut dns)?;
+        // The first replica's worker holds the lock until that replica stops.
+        new.until_printed(&format!("leads: {}", n == 3));
         new.until_printed(&format!("filled by hello@{}", old.app.host.private()));
         old.until_printed(&format!("filled by hello@{}", new.app.host.private()));
         assert_eq!(new.call(), "2", "the old copy answers");
@@ -82,13 +97,24 @@ fn rolling_deploys(otp: Release) -> Result<()> {
         assert_eq!(new.call(), "1", "a new copy answers");
         old = new;
     }
+    old.until_doctor(0, "");
+
+    // The next release's singleton can't start. Its deploy ends all the same.
+    let new = Replica::start(&lab, 4, &build_broken(&project), &mut dns)?;
+    list(&mut dns, 4..=4)?;
     old.stop();
+    let node = format!("hello@{}", new.app.host.private());
+    let found = format!("{node}: the singleton Hello.Counter failed to start: ");
+    let said = new.until_doctor(1, &found);
+    assert!(said.contains("(RuntimeError) no database"), "{said}");
+    assert!(said.contains(r#""code":"singleton_fails""#), "{said}");
     Ok(())
 }
 
 /// The tree of the README's diff before the change, and the guide's server without a wrapper.
 fn build_before(project: &Project) -> Built {
     project.write("lib/worker.ex", WORKER);
+    project.write("lib/cache.ex", CACHE);
     project.write("lib/counter.ex", &renamed(&block(GUIDE, "defmodule ")));
     let tree = readme_tree('-').replace("Hello.Endpoint", "Hello.Counter,\nHello.Endpoint");
     write_tree(project, &tree);
@@ -102,13 +128,16 @@ fn build_after(project: &Project) -> Built {
     let config = format!("{start}\nimport_config");
     project.replace("config/config.exs", "import_config", &config);
 
-    // The guide shows the end of the README's tree.
-    let (tree, end) = (readme_tree('+'), block(GUIDE, "{Trunkline.Singleton, "));
-    let (workers, _) = tree
-        .split_once(&renamed(end.lines().next().unwrap()))
-        .unwrap();
-    write_tree(project, &format!("{workers}{}", renamed(&end)));
+    let singleton = renamed(&block("README.md", "{Trunkline.Singleton, "));
+    let tree = readme_tree('+').replace("Hello.Endpoint", &format!("{singleton}\nHello.Endpoint"));
+    write_tree(project, &tree);
     project.build("after")
+}
+
+fn build_broken(project: &Project) -> Built {
+    let raises = "init(_), do: raise(\"no database\")";
+    project.replace("lib/counter.ex", "init(count), do: {:ok, count}", raises);
+    project.build("broken")
 }
 
 /// The children in the README's diff, on one side of it. The project has no Phoenix.
@@ -125,7 +154,10 @@ fn write_tree(project: &Project, children: &str) {
     let text = fs::read_to_string(project.root.join(APPLICATION)).unwrap();
     let (head, rest) = text.split_once("children = [").unwrap();
     let (_, tail) = rest.rsplit_once(']').unwrap();
-    project.write(APPLICATION, &format!("{head}children = [{children}]{tail}"));
+    project.write(
+        APPLICATION,
+        &format!("{head}children = [Hello.Cache,\n{children}]{tail}"),
+    );
 }
 
 fn renamed(code: &str) -> String {
@@ -183,6 +215,20 @@ impl Replica {
     fn call(&self) -> String {
         let code = format!("IO.write(\n{}\n)", renamed(&block(GUIDE, "#=>")));
         run(Self::command(&self.app, "hello").args(["rpc", &code])).unwrap()
+    }
+
+    /// Runs the release's own command until it has this result, and returns its JSON.
+    fn until_doctor(&self, code: i32, text: &str) -> String {
+        let version = env!("CARGO_PKG_VERSION");
+        let program = format!("lib/trunkline-{version}/priv/trunkline");
+        wait::until("doctor's verdict", PATIENCE, || {
+            let mut doctor = self.app.command(&self.app.root.join(&program));
+            let said = wait::seen(doctor.args(["doctor", "--json"]).output().ok()?);
+            let json = serde_json::from_slice::<Value>(&said.stdout)
+                .ok()?
+                .to_string();
+            (said.status.code() == Some(code) && json.contains(text)).then_some(json)
+        })
     }
 
     fn until_printed(&self, text: &str) {

@@ -11,7 +11,7 @@ const BUDGETS: [(&str, usize); 18] = [
     ("docs/reliability.md", 450),
     ("docs/guides/moving-from-dns_cluster.md", GUIDE),
     ("docs/guides/moving-from-libcluster.md", GUIDE),
-    ("docs/guides/singletons.md", GUIDE),
+    ("docs/guides/singletons.md", 650),
     ("docs/guides/fly.md", GUIDE),
     ("docs/guides/kubernetes.md", GUIDE),
     ("docs/guides/docker.md", GUIDE),
@@ -54,17 +54,41 @@ fn readmes_show_the_three_lines_of_the_guide() {
     assert_eq!(diff("elixir/README.md"), guide);
 }
 
+/// The child takes the library's place, for every strategy.
 #[test]
-fn readme_shows_the_code_of_the_guides_and_then_doctor() {
+fn each_diff_replaces_the_librarys_child_in_place() {
+    let mut seen = 0;
+    for (name, _) in BUDGETS {
+        let text = page(name);
+        for (line, next) in text.lines().zip(text.lines().skip(1)) {
+            if line.starts_with("-{DNSCluster,") || line.starts_with("-{Cluster.Supervisor,") {
+                assert!(next.starts_with("+{Trunkline, "), "{name}: {next}");
+                seen += 1;
+            }
+        }
+        let has_child = text.contains("{Trunkline, ");
+        let has_link = text.contains("boot.md#the-place-in-the-tree");
+        assert!(has_link || !has_child, "{name}");
+    }
+    assert!(seen >= 7, "only {seen} diffs");
+}
+
+#[test]
+fn code_in_the_readme_and_the_guide_for_droplets_fits_100_columns() {
+    for name in ["README.md", "docs/guides/droplets.md"] {
+        let text = page(name);
+        for line in text.split("```").skip(1).step_by(2).flat_map(str::lines) {
+            assert!(line.chars().count() <= 100, "{name}: {line}");
+        }
+    }
+}
+
+#[test]
+fn readme_shows_a_singleton_and_then_doctor() {
     let readme = page("README.md");
     let (job, _) = readme.split_once("```console\n").unwrap();
-    let guides = page("docs/guides/droplets.md") + &page("docs/guides/singletons.md");
-    let blocks = job.split("```elixir\n").skip(1);
-    let code = String::from_iter(blocks.map(|it| it.split_once("```").unwrap().0));
-    assert!(code.contains(":digitalocean") && code.contains("Trunkline.Singleton"));
-    for line in code.lines().filter(|it| !it.starts_with('#')) {
-        assert!(guides.lines().any(|it| it == line), "no guide has {line}");
-    }
+    let singleton = "```elixir\n{Trunkline.Singleton, MyApp.Counter},\n```";
+    assert!(job.contains(singleton) && page("docs/guides/singletons.md").contains(singleton));
 
     let example = |text: &str| {
         let (_, rest) = text.split_once("```console\n").unwrap();

@@ -25,11 +25,11 @@ mod overload;
 mod paths;
 mod peers;
 mod platform;
+mod programs;
 mod release;
 mod settings;
 mod silent_host;
 mod sources;
-mod stuck;
 
 use std::collections::BTreeMap;
 use std::fmt::Display;

@@ -1,0 +1,49 @@
+defmodule Trunkline.Singleton.Alarm do
+  @moduledoc false
+  # The alarm `singleton_fails`, for telemetry and `doctor`. The last failure stands in a table of the singleton's process.
+  # So it ends with that process, and `doctor` can read it during a slow `init`.
+
+  alias Trunkline.{Events, Log}
+
+  # In characters. The log has the whole reason.
+  @max_text 500
+
+  @opaque t :: {:ets.tid(), map()}
+
+  @doc "Raises the alarm, or only notes the latest failure if `alarm` is raised."
+  @spec set(t() | nil, term(), String.t()) :: t()
+  def set(alarm, id, what) do
+    text = String.slice("the singleton #{inspect(id)} #{what}", 0, @max_text)
+    {table, _event} = alarm = alarm || new(%{code: "singleton_fails", text: Log.printable(text), subject: inspect(id)})
+    :ets.insert(table, {:text, text})
+    alarm
+  end
+
+  @spec clear(t() | nil) :: nil
+  def clear(nil), do: nil
+
+  def clear({table, event}) do
+    :ets.delete(table)
+    Events.emit([:alarm, :cleared], event)
+    nil
+  end
+
+  @doc "The text and the fix of each alarm on this node. `doctor` calls this function by name, so it must stay as it is."
+  @spec all() :: [{String.t(), String.t()}]
+  def all do
+    fix = "repair what the child reports in that node's log; the alarm ends 60 s after the node's last failure"
+    Enum.sort(for table <- :ets.all(), {:text, text} <- read(table), do: {text, fix})
+  end
+
+  defp new(event) do
+    Events.emit([:alarm, :raised], event)
+    {:ets.new(__MODULE__, []), event}
+  end
+
+  defp read(table) do
+    if :ets.info(table, :name) == __MODULE__, do: :ets.tab2list(table), else: []
+  rescue
+    # The alarm has just ended.
+    ArgumentError -> []
+  end
+end
