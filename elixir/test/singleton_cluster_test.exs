@@ -240,6 +240,19 @@ defmodule Trunkline.SingletonClusterTest do
     assert [a: "[error] trunkline: a singleton keeps crashing" <> _] = errors()
   end
 
+  test "the log and the alarm say why the restarts have failed" do
+    [a] = cluster([:a])
+    run(a, :plain)
+    until(fn -> {:a, @starts} in events() end)
+    File.touch!(file("refuse"))
+    call(a, :global, :send, [Server, :crash])
+
+    until(fn -> errors() != [] and state(a).alarm != nil end)
+    assert elem(hd(errors()), 1) =~ ~S(keeps crashing, and failed to restart: "no\ndatabase" · )
+    assert [{text, _fix}] = call(a, Alarm, :all, [])
+    assert text =~ ~S("no\ndatabase")
+  end
+
   test "failures raise one alarm, which has the last reason and ends with the timer of the last failure" do
     File.touch!(file("refuse"))
     [a] = cluster([:a])

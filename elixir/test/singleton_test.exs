@@ -5,6 +5,7 @@ defmodule Trunkline.SingletonTest do
   @moduletag :capture_log
 
   alias Trunkline.Singleton
+  alias Trunkline.Singleton.Reason
 
   defp agent(id, fun), do: %{id: id, start: {Agent, :start_link, [fun, [name: {:global, id}]]}}
 
@@ -33,6 +34,17 @@ defmodule Trunkline.SingletonTest do
 
     assert Supervisor.start_link([{Singleton, agent(:twice, fn -> nil end)}], strategy: :one_for_one) ==
              {:error, {:shutdown, {:failed_to_start_child, {Singleton, :twice}, {:already_started, pid}}}}
+  end
+
+  test "the reason of a failure is valid text, and the alarm's is short and has no arguments and no cookie" do
+    stack = [{Repo, :connect, [[password: "hush"]], []}]
+    nested = {:shutdown, {:failed_to_start_child, Repo, {:EXIT, {:function_clause, stack}}}}
+    assert Reason.short(nested) == "** (FunctionClauseError) no function clause matching in Repo.connect/1"
+    assert Reason.short({:refused, Node.get_cookie()}) == "{:refused, :COOKIE}"
+
+    odd = {%RuntimeError{message: <<"©", 0xE9, "x">> <> String.duplicate("\u0301", 10_000)}, stack}
+    assert Reason.whole(odd) =~ "(RuntimeError) ©?x"
+    assert length(String.to_charlist(Reason.short(odd))) == 400
   end
 
   test "it takes a child in each form, and the tree can list it" do

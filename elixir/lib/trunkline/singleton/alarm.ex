@@ -5,15 +5,12 @@ defmodule Trunkline.Singleton.Alarm do
 
   alias Trunkline.{Events, Log}
 
-  # In characters. The log has the whole reason.
-  @max_text 500
-
   @opaque t :: {:ets.tid(), map()}
 
   @doc "Raises the alarm, or only notes the latest failure if `alarm` is raised."
   @spec set(t() | nil, term(), String.t()) :: t()
   def set(alarm, id, what) do
-    text = String.slice("the singleton #{inspect(id)} #{what}", 0, @max_text)
+    text = "the singleton #{inspect(id)} #{what}"
     {table, _event} = alarm = alarm || new(%{code: "singleton_fails", text: Log.printable(text), subject: inspect(id)})
     :ets.insert(table, {:text, text})
     alarm
