@@ -110,6 +110,44 @@ fn name_servers_of_an_inetrc_and_the_flag_for_the_port_of_epmd_are_followed() ->
     site.clusters(with_inetrc).map(drop)
 }
 
+/// OTP takes the host's domain in the same way.
+#[test]
+fn wildcard_in_the_nodes_domain_is_not_listed_while_the_querys_zone_fails() -> Result<()> {
+    let site = Site::new()?;
+    let mut dns = NameServer::start(&site.lab.host(53)?, 1)?;
+    let listed = |host: &Host| Record::address("app.internal", host.private());
+    dns.serve("internal", site.hosts.iter().map(listed).collect())?;
+    let wildcard = Record::address("*.example.com", [10, 20, 0, 99]);
+    dns.serve("example.com", vec![wildcard])?;
+    let nodes = site.clusters(|_, host| {
+        host.resolve_with(&[dns.host().private().into()], &[])?;
+        let file = host.dir().join("inetrc");
+        fs::write(&file, "{domain, \"example.com\"}.\n")?;
+        let mut command = start(host);
+        command.env("ERL_INETRC", file).env_remove(TOPOLOGIES.0);
+        command.env(CHILDREN, r#"[{Trunkline, query: "app.internal"}]"#);
+        Ok(command)
+    })?;
+
+    dns.fail("internal")?;
+    let status = || run(site.hosts[0].command(workspace::trunkline()).arg("status"));
+    let until_shown = |text| {
+        wait::until(text, PATIENCE, || {
+            let said = wait::seen(status().unwrap_or_else(|why| why.to_string()));
+            said.contains(text).then_some(said)
+        })
+    };
+    assert!(line(&nodes[0], "SERVFAIL").contains("app.internal"));
+    let said = until_shown("SERVFAIL");
+    assert!(said.contains("1 of 1 peers connected"), "{said}");
+
+    // A name that is gone is still completed.
+    dns.repair("internal")?;
+    dns.serve("internal", Vec::new())?;
+    until_shown("10.20.0.99");
+    Ok(())
+}
+
 /// Debian maps the host's name to 127.0.1.1, and `doctor` advises both settings.
 #[test]
 fn node_on_the_private_address_is_found_although_its_name_leads_to_loopback() -> Result<()> {
@@ -474,14 +512,14 @@ fn log_without_a_locale_is_valid_utf_8() -> Result<()> {
 }
 
 /// Two hosts, each with a copy of the release.
-struct Site {
-    hosts: [Host; 2],
+pub(crate) struct Site {
+    pub(crate) hosts: [Host; 2],
     authority: Certificates,
     lab: Lab,
 }
 
 impl Site {
-    fn new() -> Result<Self> {
+    pub(crate) fn new() -> Result<Self> {
         let lab = Lab::new()?;
         let hosts = [lab.host(1)?, lab.host(2)?];
         for host in &hosts {
@@ -506,7 +544,10 @@ impl Site {
     }
 
     /// The second node boots with its peer, and passes the gate of a deploy.
-    fn clusters(&self, command: impl Fn(&Self, &Host) -> Result<Command>) -> Result<Vec<Process>> {
+    pub(crate) fn clusters(
+        &self,
+        command: impl Fn(&Self, &Host) -> Result<Command>,
+    ) -> Result<Vec<Process>> {
         let mut nodes = Vec::new();
         for (host, peers) in self.hosts.iter().zip(["[]", "[app@10.20.0.1]"]) {
             let node = host.start(command(self, host)?, "app.log")?;
@@ -543,14 +584,14 @@ impl Site {
     }
 }
 
-fn start(host: &Host) -> Command {
+pub(crate) fn start(host: &Host) -> Command {
     let mut script = host.command(host.dir().join("app/bin/app"));
     script.arg("start").env("RELEASE_NODE", name(host));
     script.envs([COOKIE, NO_LIMIT, TOPOLOGIES]);
     script
 }
 
-fn boot(host: &Host, variables: &[(&str, &str)]) -> Result<Process> {
+pub(crate) fn boot(host: &Host, variables: &[(&str, &str)]) -> Result<Process> {
     let mut script = start(host);
     script.envs(variables.iter().copied());
     host.start(script, "app.log")
@@ -572,13 +613,13 @@ fn configure(host: &Host, text: &str) -> Result<()> {
     Ok(fs::write(host.dir().join("trunkline.toml"), text)?)
 }
 
-fn name(host: &Host) -> String {
+pub(crate) fn name(host: &Host) -> String {
     format!("app@{}", host.private())
 }
 
-fn child() -> String {
+pub(crate) fn child() -> String {
     format!("[{{Trunkline, topologies: {}}}]", TOPOLOGIES.1)
 }
 
 /// The code for the children before the singleton.
-const CHILDREN: &str = "CHILDREN";
+pub(crate) const CHILDREN: &str = "CHILDREN";

@@ -1,6 +1,8 @@
 //! Looks up a name: tries the names of the search list, and follows aliases.
 
+use std::collections::HashSet;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use futures_util::future::join_all;
@@ -15,6 +17,9 @@ use super::servers::SystemConfig;
 use super::silence;
 use super::verdict::{Flaw, Said, Verdict};
 
+/// The targets of SRV records come and go, so each memory of names has a bound.
+pub(super) const MAX_NAMES: usize = 1024;
+
 /// The result for one name.
 type Outcome = Result<Found, Vec<Verdict>>;
 
@@ -24,6 +29,8 @@ pub(super) struct Upstream {
     config: SystemConfig,
     /// The number of queries, for `rotate`.
     questions: AtomicUsize,
+    /// The complete names that have had records.
+    known: Mutex<HashSet<Name>>,
 }
 
 impl Upstream {
@@ -31,6 +38,7 @@ impl Upstream {
         Self {
             config,
             questions: AtomicUsize::new(0),
+            known: Mutex::default(),
         }
     }
 
@@ -62,8 +70,8 @@ impl Upstream {
         }
     }
 
-    /// Tries all names that `name` can stand for. The first one with records is used, whatever
-    /// servers answer about earlier ones.
+    /// Tries all names that `name` can stand for. The first one with records is used. A failure
+    /// ends the search only at a name that has had records.
     async fn search(
         &self,
         name: &Name,
@@ -90,6 +98,7 @@ impl Upstream {
             };
             let outcome = self.one(name.clone(), kind, until).await;
             if outcome.as_ref().is_ok_and(|found| !found.data.is_empty()) {
+                self.remember(name);
                 return outcome;
             }
 
@@ -108,8 +117,13 @@ impl Upstream {
             if let Some(none) = none {
                 return if absent { Ok(none) } else { outcome };
             }
-            // The search goes on after a failure, so that one broken search domain can't hide the
-            // cluster (ADR 8).
+            // In an outage of the cluster's own zone, a later name may lead to a wildcard.
+            let has_failed = outcome.as_ref().is_err_and(|said| has_failure(said));
+            if has_failed && self.known().contains(name) {
+                return outcome;
+            }
+            // The search goes on after any other failure, so that one broken search domain can't
+            // hide the cluster (ADR 8).
             outcomes.push(outcome);
         }
 
@@ -119,6 +133,18 @@ impl Upstream {
             Some(none) => Ok(none),
             None => telling(outcomes, as_written),
         }
+    }
+
+    fn remember(&self, name: &Name) {
+        let mut known = self.known();
+        if known.len() >= MAX_NAMES && !known.contains(name) {
+            known.clear();
+        }
+        known.insert(name.clone());
+    }
+
+    fn known(&self) -> MutexGuard<'_, HashSet<Name>> {
+        self.known.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// A host has one name. If `name` has addresses of the other family, it is the right host and
@@ -199,6 +225,11 @@ fn is_absent(verdicts: &[Verdict]) -> bool {
     verdicts
         .iter()
         .any(|verdict| verdict.said == Said::NoSuchName)
+}
+
+/// A public server's NXDOMAIN says nothing about a private zone whose own server has failed.
+fn has_failure(verdicts: &[Verdict]) -> bool {
+    !is_absent(verdicts) || verdicts.iter().any(|it| it.said != Said::NoSuchName)
 }
 
 #[cfg(test)]

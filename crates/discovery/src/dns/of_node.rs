@@ -13,7 +13,7 @@ use tokio::time::{Instant, timeout};
 
 use super::failure::DnsFailure;
 use super::families::GRACE;
-use super::lookup::Upstream;
+use super::lookup::{MAX_NAMES, Upstream};
 use super::message::Found;
 use super::servers::{SystemConfig, parse_nameserver};
 use crate::env::Env;
@@ -24,9 +24,6 @@ const VARIABLE: &str = "TRUNKLINE_NAME_SERVERS";
 
 /// Longer than a group waits for its first server, and shorter than the child waits at the boot.
 pub(super) const HEAD_START: Duration = Duration::from_secs(3);
-
-/// The targets of SRV records come and go, so the memory of names has a bound.
-const MAX_NAMES: usize = 1024;
 
 /// What the node's resolver has beyond the system's.
 #[derive(Clone, Debug, Default)]

@@ -124,6 +124,68 @@ async fn a_name_with_a_dot_is_asked_as_it_is_first() {
     }
 }
 
+/// The results for `app.internal` before and during its `trouble`, on a host whose domain has a
+/// wildcard. With `has_public`, a second server knows only that wildcard.
+async fn beside_a_wildcard(trouble: fn() -> Say, has_public: bool) -> [Option<String>; 2] {
+    let has_begun = Arc::new(std::sync::OnceLock::new());
+    let switch = Arc::clone(&has_begun);
+    let (own, _) = server(move |name, _| match name {
+        "app.internal." if has_begun.get().is_none() => Say::Here("10.0.0.1"),
+        "app.internal." => trouble(),
+        _ => Say::Here("192.0.2.9"),
+    })
+    .await;
+    let (public, _) = server(|name, _| match name {
+        "app.internal." => Say::Code(ResponseCode::NXDomain),
+        _ => Say::Here("192.0.2.9"),
+    })
+    .await;
+    let mut config = SystemConfig::read(b"search example.com\n");
+    config.servers = Vec::from_iter([own].into_iter().chain(has_public.then_some(public)));
+
+    let upstream = Upstream::new(config);
+    let name = Name::from_str_relaxed("app.internal").unwrap();
+    let ask = async || {
+        let until = Instant::now() + Duration::from_secs(4);
+        let found = upstream.resolve(&name, RecordType::A, until).await.ok()?;
+        Some(records::address(found.data.first()?)?.to_string())
+    };
+    let before = ask().await;
+    switch.set(()).unwrap();
+    [before, ask().await]
+}
+
+#[tokio::test]
+async fn failure_of_a_name_that_has_had_records_ends_the_search() {
+    let [absent, fails, refuses, empty, silent] = TROUBLES;
+    let wildcard = Some("192.0.2.9");
+    for (trouble, has_public, expected) in [
+        (fails, false, None),
+        (fails, true, None),
+        (refuses, false, None),
+        (silent, false, None),
+        (absent, false, wildcard),
+        (absent, true, wildcard),
+        (empty, false, wildcard),
+    ] {
+        let [before, during] = beside_a_wildcard(trouble, has_public).await;
+        assert_eq!(before.as_deref(), Some("10.0.0.1"));
+        assert_eq!(during.as_deref(), expected);
+    }
+}
+
+#[test]
+fn memory_of_names_with_records_is_bounded() {
+    let upstream = Upstream::new(SystemConfig::read(b""));
+    let name = |n: usize| Name::from_str_relaxed(format!("pod-{n}.internal.")).unwrap();
+    for n in (0..MAX_NAMES).chain([0]) {
+        upstream.remember(&name(n));
+    }
+    assert_eq!(upstream.known().len(), MAX_NAMES);
+    upstream.remember(&name(MAX_NAMES));
+    assert_eq!(*upstream.known(), HashSet::from([name(MAX_NAMES)]));
+}
+
 #[tokio::test]
 async fn failure_for_one_name_does_not_hide_the_next() {
     for trouble in TROUBLES {
