@@ -296,6 +296,13 @@ impl LocalAgent {
         both.is_some_and(|(own, wanted)| own != wanted)
     }
 
+    /// Whether one of its topologies lists `peer`.
+    #[doc(hidden)]
+    pub fn lists(&self, peer: &NodeName) -> bool {
+        let mut peers = self.status.topologies.iter().flat_map(|it| &it.peers);
+        peers.any(|it| it.node == peer.as_str())
+    }
+
     /// Whether its node is connected to `peer`.
     #[doc(hidden)]
     pub fn has_link_to(&self, peer: &NodeName) -> bool {

@@ -125,17 +125,15 @@ fn claim_node(
     Ok((claim, unix))
 }
 
-/// The node's cookie, and where it was found at the start.
+/// The node's cookie, and what was known of it at the start.
 struct StartCookie {
     shared: Arc<NodeCookie>,
-    source: String,
     is_of_build: bool,
     unused_variable: Option<String>,
 }
 
 impl StartCookie {
     fn new(cookie: FoundCookie, both: rotation::Configured, env: &Env) -> Self {
-        let source = cookie.source.to_string();
         let is_of_build = identity::cookie::is_of_build(&cookie, env.path("RELEASE_ROOT"));
         let unused_variable = identity::cookie::unused_variable(&cookie, env);
         if let Some(warning) = &unused_variable {
@@ -145,7 +143,6 @@ impl StartCookie {
         shared.set_both(both);
         Self {
             shared,
-            source,
             is_of_build,
             unused_variable,
         }
@@ -239,7 +236,6 @@ impl Start<'_> {
         let status = Arc::new(LiveStatus {
             cluster: cluster.clone(),
             node: self.identity.node.to_string(),
-            cookie_source: self.cookie.source.clone(),
             unused_cookie: self.cookie.unused_variable.clone(),
             cookie: Arc::clone(&self.cookie.shared),
             attached: node.attached(),

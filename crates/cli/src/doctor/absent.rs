@@ -231,8 +231,7 @@ const fn is_no_node(why: &Reason, has_epmd: bool) -> bool {
 }
 
 fn lists(agent: &LocalAgent, node: &NodeName) -> bool {
-    let mut peers = agent.status.topologies.iter().flat_map(|it| &it.peers);
-    agent.node == *node || peers.any(|peer| peer.node == node.as_str())
+    agent.node == *node || agent.lists(node)
 }
 
 fn is_examined(node: &NodeName, targets: &Targets, cluster: &Cluster) -> bool {

@@ -20,16 +20,11 @@ pub(crate) async fn own(cx: &Context) -> Result<LocalAgent, LocalError> {
 /// else the only one.
 pub(crate) async fn that_knows(node: &NodeName, cx: &Context) -> Option<LocalAgent> {
     let mut all = LocalAgent::all(&folders(cx)).await;
-    let lists = |agent: &LocalAgent| {
-        let topologies = agent.status.topologies.iter();
-        let mut peers = topologies.flat_map(|topology| &topology.peers);
-        peers.any(|peer| peer.node == node.as_str())
-    };
     let at = all
         .iter()
         .position(|agent| agent.node == *node)
         .or_else(|| all.iter().position(|agent| agent.has_link_to(node)))
-        .or_else(|| all.iter().position(lists))
+        .or_else(|| all.iter().position(|agent| agent.lists(node)))
         .or_else(|| (all.len() == 1).then_some(0))?;
     Some(all.swap_remove(at))
 }

@@ -543,23 +543,11 @@ fn cmd_with_another_name_is_refused() {
 }
 
 #[test]
-fn bare_erl_has_its_name_in_flags_and_its_cookie_in_a_file() {
+fn bare_erl_has_its_name_in_flags() {
     let host = Host::new();
-    let cmd = ["/bin/sh", "-c", "echo $ERL_AFLAGS"];
-    let mut command = host.exec("--for erl", &cmd);
+    let mut command = host.exec("--for erl", &["/bin/sh", "-c", "echo $ERL_AFLAGS"]);
     command.env("HOME", host.dir.path());
     assert_eq!(host.seen(&mut command), "exit 0\nstdout: -name NODE\n");
-    let file = host.path(".erlang.cookie");
-    assert_eq!(fs::read_to_string(&file).unwrap(), SECRET);
-
-    // A script may pass the variable's cookie itself, so the agent keeps that one.
-    command.env("RELEASE_COOKIE", "another-cookie-QWERTZUIOP");
-    assert_snapshot!(host.seen(&mut command), @r"
-    exit 0
-    stdout: -name NODE
-    stderr: WARN erl reads its own file and will not use the cookie in RELEASE_COOKIE · DIR/.erlang.cookie · write the same one there, with mode 0400, unless CMD passes it with -setcookie
-    ");
-    assert_eq!(fs::read_to_string(&file).unwrap(), SECRET);
 }
 
 /// The log may be on a full disk, or its reader may be gone.

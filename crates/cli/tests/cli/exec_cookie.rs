@@ -1,6 +1,7 @@
 //! Which cookie `trunkline exec` uses, and when the release gets it.
 
 use std::fs;
+use std::os::unix::fs::{MetadataExt as _, symlink};
 
 use crate::support::host::{Host, SECRET};
 use crate::support::trunkline;
@@ -80,4 +81,75 @@ fn second_setcookie_in_vm_args_is_warned_of() {
     stdout: <hush-hush-QWERTZUIOP>
     stderr: WARN the node will use $HOME/.erlang.cookie, not this cookie or RELEASE_COOKIE: OTP ignores -setcookie unless it is given exactly once · -setcookie in DIR/app/releases/0.1.0/vm.args · remove it there
     ");
+}
+
+/// Runs `cmd` as bare `erl` with this cookie, in a home that lasts.
+fn as_erl(host: &Host, cookie: &str, cmd: &[&str]) -> String {
+    let mut command = host.exec("--for erl", cmd);
+    command.env("HOME", host.dir.path());
+    host.seen(command.env("RELEASE_COOKIE", cookie))
+}
+
+#[test]
+fn users_file_that_exec_has_written_gets_each_new_cookie() {
+    let host = Host::new();
+    let file = host.path(".erlang.cookie");
+    for cookie in [SECRET, OTHER, OTHER, SECRET] {
+        assert_eq!(as_erl(&host, cookie, &["true"]), "exit 0\n");
+        // The line ends are the mark, which is a stored format.
+        let marked = format!("{cookie}\n\n\n\n");
+        assert_eq!(fs::read_to_string(&file).unwrap(), marked);
+        assert_eq!(fs::metadata(&file).unwrap().mode() & 0o777, 0o600);
+    }
+
+    let seen = as_erl(&host, "QWERTZUIOPASDFGHJKL-\u{7f}", &["true"]);
+    assert!(seen.contains("erl will use another cookie"), "{seen}");
+    assert!(fs::read_to_string(&file).unwrap().starts_with(SECRET));
+}
+
+#[test]
+fn users_file_that_exec_has_not_written_stays() {
+    let host = Host::new();
+    let (file, target) = (host.path(".erlang.cookie"), host.path("mounted"));
+    let stays = |text: &str| {
+        assert_eq!(
+            as_erl(&host, OTHER, &["true"]),
+            "exit 0\nstderr: WARN erl reads its own file and will not use the cookie in RELEASE_COOKIE · \
+             DIR/.erlang.cookie · delete that file, or write the same cookie there, \
+             unless CMD passes it with -setcookie\n"
+        );
+        assert_eq!(fs::read_to_string(&file).unwrap(), text);
+    };
+
+    // OTP writes no line end, and neither did de39a3d9.
+    for end in ["", "\n", "\r\n", "\n\n", "\n\n\n\n\n"] {
+        let text = format!("{SECRET}{end}");
+        fs::write(&file, &text).unwrap();
+        stays(&text);
+    }
+
+    let marked = format!("{SECRET}\n\n\n\n");
+    fs::write(&target, &marked).unwrap();
+    fs::remove_file(&file).unwrap();
+    symlink(&target, &file).unwrap();
+    stays(&marked);
+}
+
+#[test]
+fn script_that_names_the_users_file_provides_it() {
+    let host = Host::new();
+    let file = host.path(".erlang.cookie");
+    let link = r#"ln -s mounted "$HOME/.erlang.cookie""#;
+    let script = host.script("start.sh", &format!("#!/bin/sh -e\n{link}\n"));
+    let script = script.to_str().unwrap();
+    // `env` stands where a program such as `gosu` drops root.
+    for cmd in [&[script][..], &["env", script], &["/bin/sh", "-ec", link]] {
+        assert_eq!(as_erl(&host, SECRET, cmd), "exit 0\n");
+        assert!(file.is_symlink());
+        fs::remove_file(&file).unwrap();
+    }
+
+    host.script("start.sh", "#!/bin/sh\n# erl reads ~/.erlang.cookie\n");
+    assert_eq!(as_erl(&host, SECRET, &[script]), "exit 0\n");
+    assert!(file.is_file());
 }

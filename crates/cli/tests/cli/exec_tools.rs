@@ -114,20 +114,21 @@ fn shipment_is_named_in_erl_aflags_unless_it_has_a_name() {
 }
 
 #[test]
-fn shipment_gets_release_cookie_in_the_users_file_unless_that_exists() {
+fn shipment_gets_release_cookie_in_the_users_file_unless_another_program_wrote_it() {
     let host = Host::new();
     let file = host.path(".erlang.cookie");
     for flags in ["", "-name \"$RELEASE_NODE\""] {
         fs::remove_file(&file).ok();
         let mut command = host.exec("", &[&shipment(&host, flags), "run"]);
         command.env("HOME", host.dir.path());
-        for _ in 0..2 {
-            let seen = host.seen(&mut command);
+        for cookie in [SECRET, SECRET, "aNewOne-QWERTZUIOPASDF"] {
+            let seen = host.seen(command.env("RELEASE_COOKIE", cookie));
             assert!(!seen.contains("stderr"), "{seen}");
-            assert_eq!(fs::read_to_string(&file).unwrap(), SECRET);
+            assert_eq!(fs::read_to_string(&file).unwrap().trim_end(), cookie);
             assert_eq!(fs::metadata(&file).unwrap().mode() & 0o777, 0o600);
         }
 
+        fs::write(&file, SECRET).unwrap();
         let seen = host.seen(command.env("RELEASE_COOKIE", "another-QWERTZUIOPASDF"));
         let both = "WARN the node uses the cookie in DIR/.erlang.cookie, not the other one in RELEASE_COOKIE";
         assert!(seen.contains(both), "{seen}");

@@ -84,6 +84,10 @@ impl Shared {
         let unknown = Host::default();
         let host = self.host.get().unwrap_or(&unknown);
         self.other_host(peer, reason)
+            .or_else(|| {
+                let cure = advice::cure_for_cookie(&member.cookie_source()?, reason)?;
+                Some(Advice::with_cure(reason, cure))
+            })
             .or_else(|| self.engine().advice(host, peer, reason))
             .or_else(|| {
                 let advice = advice::closed_port(&self.engine(), peer, reason);
