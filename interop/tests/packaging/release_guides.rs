@@ -16,18 +16,11 @@ use trunkline_interop::turn::Turn;
 use trunkline_interop::verb::Said;
 use trunkline_interop::{wait, workspace};
 
+use crate::release_hello::block;
+
 const PATIENCE: Duration = Duration::from_secs(180);
 
-/// The singleton of the guide for rebar3. A child after the wait calls `join/0`.
-const COUNTER: &str = r#"-module(my_app_counter).
--export([init/1, handle_call/3, join/0]).
-init([]) -> io:format("the counter starts~n"), {ok, 0}.
-handle_call(next, _From, Count) -> {reply, Count + 1, Count + 1}.
-join() ->
-    {ok, _} = mnesia:change_config(extra_db_nodes, nodes()),
-    io:format("db_nodes: ~p~n", [lists:sort(mnesia:system_info(db_nodes))]),
-    ignore.
-"#;
+const STARTS: &str = "the counter starts";
 
 #[test]
 fn relx_release_becomes_a_cluster_and_obeys_other_shells() -> Result<()> {
@@ -49,20 +42,19 @@ fn relx_release_becomes_a_cluster_and_obeys_other_shells() -> Result<()> {
 
     let start = site.block("trunkline exec --")?.replace('…', &site.cookie);
     let old = site.start(first, &start)?;
-    until_printed(&old, "the counter starts");
+    until_printed(&old, STARTS);
     let mut nodes = [old, site.start(second, &start)?];
-    until_printed(
-        &nodes[1],
-        "db_nodes: ['my_app@10.20.0.1','my_app@10.20.0.2']",
-    );
-    let next = "my_app/bin/my_app eval 'gen_server:call({global, my_app_counter}, next).'";
-    assert_eq!(site.sh(first, next)?.out, "1\n");
-    assert_eq!(site.sh(second, next)?.out, "2\n");
-    assert!(!nodes[1].output().contains("the counter starts"));
+    let eval = |host, code: &str| site.sh(host, &format!("my_app/bin/my_app eval '{code}.'"));
+    let next = |host| Some(eval(host, "my_app_counter:next()").ok()?.out);
+    wait::until("the second application", PATIENCE, || {
+        eval(second, "[_, _] = supervisor:which_children(my_app_sup)").ok()
+    });
+    assert_eq!(next(second).as_deref(), Some("1\n"));
+    assert!(!nodes[1].output().contains(STARTS));
 
     let seen = site.sh(first, &site.block("my_app ping")?)?;
     assert!(
-        seen.out.ends_with("pong\n['my_app@10.20.0.2']\n"),
+        seen.out.ends_with("2\npong\n['my_app@10.20.0.2']\n"),
         "{seen:?}"
     );
     assert_eq!(seen.err, "");
@@ -73,8 +65,22 @@ fn relx_release_becomes_a_cluster_and_obeys_other_shells() -> Result<()> {
     let stop = site.block("my_app stop")?;
     site.sh(first, &stop)?;
     assert!(nodes[0].wait(PATIENCE).success(), "{}", nodes[0].output());
-    until_printed(&nodes[1], "the counter starts");
-    assert_eq!(site.sh(second, next)?.out, "1\n");
+    until_printed(&nodes[1], STARTS);
+    assert_eq!(next(second).as_deref(), Some("1\n"));
+
+    // The counter can't start while another process has its name. The node outlasts more failures
+    // than its supervisor allows.
+    let take_name = "Old = global:whereis_name(my_app_counter), \
+        global:re_register_name(my_app_counter, whereis(init)), exit(Old, kill)";
+    eval(second, take_name)?;
+    wait::until("three failed starts", PATIENCE, || {
+        let output = wait::seen(nodes[1].output());
+        output.matches("already_started").nth(2).map(drop)
+    });
+    eval(second, "global:unregister_name(my_app_counter)")?;
+    wait::until("a new counter", PATIENCE, || {
+        next(second).filter(|it| it == "1\n")
+    });
 
     // Without `exec` the step runs no command, which would say that it has given up.
     let alone = "erl -noshell -pa my_app/lib/my_app-*/ebin -eval 'ignore = my_app_cluster:await_peers(), halt()'";
@@ -96,20 +102,19 @@ fn relx_release_becomes_a_cluster_and_obeys_other_shells() -> Result<()> {
     Ok(())
 }
 
-/// Adds the guide's module and its supervisor, and a child that joins Mnesia.
+/// Adds the guide's modules and its supervisor.
 fn add_boot_step(site: &Site, source: &Path) -> Result<()> {
-    fs::write(source.join("my_app_cluster.erl"), site.block("-module(")?)?;
-    fs::write(source.join("my_app_counter.erl"), COUNTER)?;
-
-    let join = "#{id => mnesia, start => {my_app_counter, join, []}}, #{id => counter";
-    let init = site.block("one_for_one")?.replace("#{id => counter", join);
+    for module in ["my_app_cluster", "my_app_counter"] {
+        let code = site.block(&format!("-module({module})"))?;
+        fs::write(source.join(format!("{module}.erl")), code)?;
+    }
+    let init = site.block("one_for_one")?;
     let supervisor = fs::read_to_string(source.join("my_app_sup.erl"))?;
     let (head, _) = supervisor.split_once("init([]) ->").context("init")?;
-    fs::write(source.join("my_app_sup.erl"), format!("{head}{init}"))?;
-
-    let file = source.join("my_app.app.src");
-    let application = fs::read_to_string(&file)?.replace("stdlib", "stdlib, mnesia");
-    Ok(fs::write(file, application)?)
+    Ok(fs::write(
+        source.join("my_app_sup.erl"),
+        format!("{head}{init}"),
+    )?)
 }
 
 #[test]
@@ -129,7 +134,9 @@ fn gleam_shipment_becomes_a_cluster() -> Result<()> {
         .context("gleam.toml")?;
     fs::write(project.join("gleam.toml"), manifest)?;
     fs::write(project.join("src/my_app.gleam"), site.block("fn main")?)?;
-    fs::write(project.join("src/cluster.gleam"), site.block("fn await_")?)?;
+    let module = block("docs/guides/relx.md", "-module(my_app_cluster)");
+    fs::write(project.join("src/my_app_cluster.erl"), module)?;
+    assert!(site.guide.matches("@external").count() <= 5);
     let build = site.block("gleam export")?;
     site.sh(&site.desk, &format!("cd my_app\n{build}"))?;
     site.ship(&project.join("build/erlang-shipment"))?;
@@ -176,9 +183,28 @@ fn gleam_shipment_becomes_a_cluster() -> Result<()> {
         !output.contains("\n[]") && !output.contains("tick"),
         "{output}"
     );
+    assert_eq!(nodes[0].output().matches("the clock starts").count(), 1);
     nodes[0].signal(Signal::TERM);
     assert!(nodes[0].wait(PATIENCE).success(), "{}", nodes[0].output());
     until_printed(&nodes[1], "tick");
+
+    // It restarts in the same home, as the guide for a new cookie says.
+    let new = "theNewCookie-QWERTZUIOPASDF";
+    let config = first.dir().join("trunkline.toml");
+    let one_cookie = fs::read_to_string(&config)?;
+    let both = block("docs/guides/new-cookie.md", "OLD_COOKIE");
+    fs::write(&config, format!("{one_cookie}{both}\n"))?;
+    let renewed = format!(
+        "export OLD_COOKIE={}\n{}",
+        site.cookie,
+        start.replace('…', new)
+    );
+    let mut node = site.start(first, &renewed)?;
+    let call = "trunkline wait --min-peers 1 --timeout 3m; trunkline rpc 'erlang:get_cookie()'";
+    assert!(site.sh(first, call)?.out.contains(new));
+    node.signal(Signal::TERM);
+    assert!(node.wait(PATIENCE).success(), "{}", node.output());
+    fs::write(&config, one_cookie)?;
 
     // The first node restarts with its cookie in a flag, and the singleton stays where it is.
     fs::remove_file(first.dir().join("node.log"))?;
