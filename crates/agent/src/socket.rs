@@ -20,11 +20,14 @@
 
 use std::sync::Arc;
 use std::task::Context;
+use std::time::Duration;
 
 use axum::routing::get;
 use axum::{Json, Router};
 use tokio::net::UnixListener;
+use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
+use trunkline::NodeEnvironment;
 use trunkline_proto::Cookie;
 
 use crate::admin::routes;
@@ -41,6 +44,9 @@ pub use crate::status::way::Way;
 use crate::tls::{KNOWS_BOTH, TlsFiles};
 use crate::view::View;
 
+/// A frozen node must not keep a command from the cookie that the agent has.
+const COOKIE_LIMIT: Duration = Duration::from_millis(250);
+
 /// Answers on the socket until `stop`. `orders` are routes that change something. At most 32
 /// connections are open at once: a new one closes the oldest.
 ///
@@ -55,6 +61,7 @@ pub async fn serve(
 ) -> std::io::Result<()> {
     let secrets = Secrets {
         cookie: move || cookie.clone(),
+        node: None,
         tls_files: None,
     };
     serve_with(listener, view, secrets, orders, stop).await
@@ -64,6 +71,8 @@ pub async fn serve(
 pub(crate) struct Secrets<C> {
     /// Returns the current cookie.
     pub(crate) cookie: C,
+    /// The attached node, whose application may have set another cookie since the last dial.
+    pub(crate) node: Option<NodeEnvironment>,
     /// `None`: plain TCP.
     pub(crate) tls_files: Option<TlsFiles>,
 }
@@ -76,8 +85,17 @@ pub(crate) async fn serve_with(
     orders: Router,
     stop: CancellationToken,
 ) -> std::io::Result<()> {
-    let Secrets { cookie, tls_files } = secrets;
-    let cookie = get(async move || cookie().expose().to_vec());
+    let Secrets {
+        cookie,
+        node,
+        tls_files,
+    } = secrets;
+    let cookie = get(async move || {
+        if let Some(node) = node {
+            timeout(COOKIE_LIMIT, node.follow_cookie()).await.ok();
+        }
+        cookie().expose().to_vec()
+    });
     let tls = get(async move |uri: axum::http::Uri| match uri.query() {
         Some(KNOWS_BOTH) => Json(tls_files),
         _ => Json(tls_files.map(TlsFiles::file_alone)),

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use std::process::Command;
 
 use anyhow::Result;
+use rustix::process::Signal;
 use trunkline_interop::certificates::Certificates;
 use trunkline_interop::dns::{NameServer, Record};
 use trunkline_interop::netns::{Host, Lab};
@@ -119,15 +120,17 @@ fn wildcard_in_the_nodes_domain_is_not_listed_while_the_querys_zone_fails() -> R
     dns.serve("internal", site.hosts.iter().map(listed).collect())?;
     let wildcard = Record::address("*.example.com", [10, 20, 0, 99]);
     dns.serve("example.com", vec![wildcard])?;
-    let nodes = site.clusters(|_, host| {
-        host.resolve_with(&[dns.host().private().into()], &[])?;
+    let server = dns.host().private().into();
+    let with_domain = |_: &Site, host: &Host| {
+        host.resolve_with(&[server], &[])?;
         let file = host.dir().join("inetrc");
         fs::write(&file, "{domain, \"example.com\"}.\n")?;
         let mut command = start(host);
         command.env("ERL_INETRC", file).env_remove(TOPOLOGIES.0);
         command.env(CHILDREN, r#"[{Trunkline, query: "app.internal"}]"#);
         Ok(command)
-    })?;
+    };
+    let mut nodes = site.clusters(with_domain)?;
 
     dns.fail("internal")?;
     let status = || run(site.hosts[0].command(workspace::trunkline()).arg("status"));
@@ -140,6 +143,14 @@ fn wildcard_in_the_nodes_domain_is_not_listed_while_the_querys_zone_fails() -> R
     assert!(line(&nodes[0], "SERVFAIL").contains("app.internal"));
     let said = until_shown("SERVFAIL");
     assert!(said.contains("1 of 1 peers connected"), "{said}");
+
+    // A node that restarts meanwhile finds only the wildcard, so its peer must dial it.
+    nodes[1].signal(Signal::TERM);
+    nodes[1].wait(PATIENCE);
+    until_shown("1 more away as planned");
+    let other = &site.hosts[1];
+    nodes[1] = other.start(with_domain(&site, other)?, "app.log")?;
+    until_shown("1 of 1 peers connected");
 
     // A name that is gone is still completed.
     dns.repair("internal")?;

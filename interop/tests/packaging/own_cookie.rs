@@ -9,10 +9,10 @@ use trunkline_interop::netns::Host;
 use trunkline_interop::otp::Otp;
 use trunkline_interop::process::run;
 use trunkline_interop::verb::Said;
-use trunkline_interop::workspace;
+use trunkline_interop::{wait, workspace};
 
 use crate::node_settings::{CHILDREN, Site, boot, child, name, start};
-use crate::release_hello::COOKIE;
+use crate::release_hello::{COOKIE, PATIENCE};
 use crate::release_with_package::{NO_LIMIT, TOPOLOGIES, line};
 use crate::release_without_step::{mix, project};
 
@@ -122,7 +122,9 @@ fn cookie_of_the_users_file_of_a_flag_and_of_a_later_call_are_named() -> Result<
 
         let call = format!("erlang:set_cookie('{OWN}')");
         run(host.command(workspace::trunkline()).args(["rpc", &call]))?;
-        run(host.command(workspace::trunkline()).arg("reload"))?;
+        wait::until("an answer to a shell with the old cookie", PATIENCE, || {
+            wait::seen(say(host, &["ping", &name(host)]).out).find("pong")
+        });
         let status = say(host, &["status", "--json"]).out;
         assert!(status.contains(SOURCE), "{status}");
     }

@@ -77,10 +77,13 @@ fn relx_release_becomes_a_cluster_and_obeys_other_shells() -> Result<()> {
         let output = wait::seen(nodes[1].output());
         output.matches("already_started").nth(2).map(drop)
     });
-    eval(second, "global:unregister_name(my_app_counter)")?;
-    wait::until("a new counter", PATIENCE, || {
-        next(second).filter(|it| it == "1\n")
-    });
+    for step in [
+        "global:unregister_name(my_app_counter)",
+        "gen_server:stop({global, my_app_counter})",
+    ] {
+        eval(second, step)?;
+        wait::until(step, PATIENCE, || next(second).filter(|it| it == "1\n"));
+    }
 
     // Without `exec` the step runs no command, which would say that it has given up.
     let alone = "erl -noshell -pa my_app/lib/my_app-*/ebin -eval 'ignore = my_app_cluster:await_peers(), halt()'";

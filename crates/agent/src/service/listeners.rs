@@ -124,6 +124,7 @@ impl SocketServer {
             .merge(records);
         let secrets = Secrets {
             cookie: move || cookie.current(),
+            node: view.status.attached.clone(),
             tls_files: self.tls_files,
         };
         let view = Arc::clone(view) as Arc<dyn View>;

@@ -143,11 +143,28 @@ fn script_that_names_the_users_file_provides_it() {
     let script = host.script("start.sh", &format!("#!/bin/sh -e\n{link}\n"));
     let script = script.to_str().unwrap();
     // `env` stands where a program such as `gosu` drops root.
-    for cmd in [&[script][..], &["env", script], &["/bin/sh", "-ec", link]] {
+    let outer = host.script("outer.sh", "#!/bin/sh\nexec ./start.sh\n");
+    for cmd in [
+        &[script][..],
+        &["env", script],
+        &["/bin/sh", "-ec", link],
+        &["/bin/sh", "-c", "true; exec './start.sh'"],
+        &[outer.to_str().unwrap()],
+    ] {
         assert_eq!(as_erl(&host, SECRET, cmd), "exit 0\n");
         assert!(file.is_symlink());
         fs::remove_file(&file).unwrap();
     }
+
+    // This script doesn't write the file, and `erl` has invented a cookie.
+    fs::write(&file, OTHER).unwrap();
+    let seen = as_erl(
+        &host,
+        SECRET,
+        &["/bin/sh", "-c", "chmod 400 .erlang.cookie"],
+    );
+    assert!(seen.contains("WARN erl's own file has another"), "{seen}");
+    fs::remove_file(&file).unwrap();
 
     host.script("start.sh", "#!/bin/sh\n# erl reads ~/.erlang.cookie\n");
     assert_eq!(as_erl(&host, SECRET, &[script]), "exit 0\n");
