@@ -25,6 +25,13 @@ const TOPICS: &[&str] = &[
     "verbs",
 ];
 
+/// The module of the tests that need `::1`, which a container may lack.
+const IPV6: &str = "system_ipv6";
+
+/// Makes cargo start each test program in a network namespace of its own, whose loopback has IPv6.
+const OWN_NETWORK: &str = "target.'cfg(unix)'.runner = ['unshare', '--map-root-user', '--net', 'sh', '-ec', \
+    'echo 0 >/proc/sys/net/ipv6/conf/lo/disable_ipv6; ip link set lo up; exec \"$@\"', 'sh']";
+
 /// A scheduler that runs out of work spins before it sleeps. With a hundred nodes on two cores that
 /// starves those that have work. The process table has the size of OTP 25's, because each boot and
 /// each `processes/0` goes through all of it.
@@ -77,11 +84,21 @@ pub(crate) fn topic(args: &[String]) -> Result<(Option<&str>, &[String])> {
 }
 
 fn system(rest: &[String]) -> Result<()> {
-    let mut test = cargo();
-    test.args(["test", "--no-fail-fast", "--tests", "--", "--ignored"]);
+    let test = |options: &[&str]| {
+        let mut test = cargo();
+        test.args(["test", "--no-fail-fast", "--tests"])
+            .args(options);
+        test.args(["--", "--ignored"]);
+        test
+    };
+    let in_namespace = || test(&["--config", OWN_NETWORK]);
     match rest {
-        [] => shown(test.arg("system::")),
-        _ => shown(test.args(rest)),
+        [] => {
+            let results = [test(&[]).arg("system::"), in_namespace().arg(IPV6)].map(shown);
+            results.into_iter().collect()
+        }
+        _ if rest.iter().any(|it| it.contains(IPV6)) => shown(in_namespace().args(rest)),
+        _ => shown(test(&[]).args(rest)),
     }
 }
 

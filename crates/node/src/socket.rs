@@ -199,12 +199,17 @@ const ANY_TRIES: usize = 8;
 mod tests {
     use super::*;
 
-    #[tokio::test]
-    async fn listen_all_takes_one_port_for_both_address_families() {
-        let ips = ["127.0.0.1".parse().unwrap(), "::1".parse().unwrap()];
-        let listeners = listen_all(&ips, &(0..=0)).unwrap();
-        let port = listeners[0].local_addr().unwrap().port();
-        assert_eq!(listeners[1].local_addr().unwrap().port(), port);
+    mod system_ipv6 {
+        use super::*;
+
+        #[tokio::test]
+        #[ignore = "needs ::1: cargo xtask test system"]
+        async fn listen_all_takes_one_port_for_both_address_families() {
+            let ips = ["127.0.0.1".parse().unwrap(), "::1".parse().unwrap()];
+            let listeners = listen_all(&ips, &(0..=0)).unwrap();
+            let port = listeners[0].local_addr().unwrap().port();
+            assert_eq!(listeners[1].local_addr().unwrap().port(), port);
+        }
     }
 
     #[tokio::test]

@@ -4,7 +4,7 @@ use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt as _;
 use std::os::unix::process::CommandExt as _;
 
-use crate::support::{seen, stdout, trunkline};
+use crate::support::{TRUNKLINE, seen, sh, stdout, trunkline};
 use insta::assert_snapshot;
 
 /// The user `nobody` of Debian.
@@ -196,12 +196,20 @@ fn missing_cookie_is_explained() {
 
 #[test]
 fn unreadable_cookie_is_read_by_its_owner() {
-    let home = tempfile::tempdir().unwrap();
+    let home = tempfile::tempdir_in("/tmp").unwrap();
+    fs::set_permissions(home.path(), Permissions::from_mode(0o755)).unwrap();
     let path = home.path().join("cookie");
     fs::write(&path, GOOD).unwrap();
     fs::set_permissions(&path, Permissions::from_mode(0o000)).unwrap();
-    let mut command = trunkline("cookie check --cookie-file");
-    command.arg(&path);
+    // Another user may be unable to enter the clone, as under `/root`.
+    let copy = home.path().join("trunkline");
+    stdout(
+        sh(r#"cp "$0" "$1" && chmod 755 "$1""#)
+            .arg(TRUNKLINE)
+            .arg(&copy),
+    );
+    let mut command = sh(r#"exec "$0" cookie check --cookie-file "$1""#);
+    command.args([&copy, &path]);
     // Root may read every file.
     if rustix::process::getuid().is_root() {
         command.uid(NOBODY);

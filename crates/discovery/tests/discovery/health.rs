@@ -13,18 +13,27 @@ fn check(port: u16, timeout: &str) -> HealthCheck {
     toml::from_str(&text).unwrap()
 }
 
+async fn passes_while_open(ip: IpAddr) {
+    let listener = TcpListener::bind((ip, 0)).await.unwrap();
+    let port = listener.local_addr().unwrap().port();
+    assert_eq!(check(port, "5s").check(ip).await, Verdict::Pass);
+    drop(listener);
+    let refused = check(port, "5s").check(ip).await;
+    let address = SocketAddr::new(ip, port);
+    let error = std::io::Error::from(rustix::io::Errno::CONNREFUSED);
+    assert_eq!(refused, Verdict::Fail(format!("tcp {address}: {error}")));
+}
+
 #[tokio::test]
-async fn open_port_passes_in_both_families() {
-    for ip in ["127.0.0.1", "::1"] {
-        let ip: IpAddr = ip.parse().unwrap();
-        let listener = TcpListener::bind((ip, 0)).await.unwrap();
-        let port = listener.local_addr().unwrap().port();
-        assert_eq!(check(port, "5s").check(ip).await, Verdict::Pass);
-        drop(listener);
-        let refused = check(port, "5s").check(ip).await;
-        let address = SocketAddr::new(ip, port);
-        let error = std::io::Error::from(rustix::io::Errno::CONNREFUSED);
-        assert_eq!(refused, Verdict::Fail(format!("tcp {address}: {error}")));
+async fn open_port_passes() {
+    passes_while_open([127, 0, 0, 1].into()).await;
+}
+
+mod system_ipv6 {
+    #[tokio::test]
+    #[ignore = "needs ::1: cargo xtask test system"]
+    async fn open_port_passes() {
+        super::passes_while_open("::1".parse().unwrap()).await;
     }
 }
 

@@ -156,7 +156,7 @@ pub(super) async fn first_success<T, E>(
 }
 
 #[cfg(test)]
-mod tests {
+mod system_ipv6 {
     use trunkline_proto::epmd::NodeType;
 
     use super::*;
@@ -187,6 +187,7 @@ mod tests {
     }
 
     #[tokio::test]
+    #[ignore = "needs ::1: cargo xtask test system"]
     async fn closed_ipv6_port_of_a_registered_node_is_a_family_mismatch() {
         let (_epmd, _held, location) = closed_port().await;
         let why = location.open(Instant::now() + LIMIT).await.err().unwrap();
@@ -194,6 +195,7 @@ mod tests {
     }
 
     #[tokio::test]
+    #[ignore = "needs ::1: cargo xtask test system"]
     async fn closed_port_of_a_node_that_ends_is_port_unreachable() {
         let (_epmd, held, location) = closed_port().await;
         let mut open = std::pin::pin!(location.open(Instant::now() + LIMIT));

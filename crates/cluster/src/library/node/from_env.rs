@@ -214,22 +214,27 @@ mod tests {
         (env, root)
     }
 
-    #[tokio::test]
-    async fn fly_names_the_node_and_peers_reach_it_over_ipv6() {
-        let start = async |app, epmd_port| {
-            let mut env = env(&FLY);
-            env.set("FLY_APP_NAME", app);
-            let builder = builder(&env).unwrap();
-            assert!(!format!("{builder:?}").contains("hush"));
-            builder.epmd_port(epmd_port).start().await.unwrap()
-        };
-        let loopback = ["127.0.0.1:0", "[::1]:0"].map(|it| it.parse().unwrap());
-        let epmd = trunkline_node::epmd::server::Server::bind(&loopback).unwrap();
+    mod system_ipv6 {
+        use super::*;
 
-        let shop = start("shop", epmd.port()).await;
-        assert_eq!(shop.name().as_str(), "shop-01H9@::1");
-        let peer = start("peer", epmd.port()).await;
-        peer.connect(shop.name()).await.unwrap();
+        #[tokio::test]
+        #[ignore = "needs ::1: cargo xtask test system"]
+        async fn fly_names_the_node_and_peers_reach_it_over_ipv6() {
+            let start = async |app, epmd_port| {
+                let mut env = env(&FLY);
+                env.set("FLY_APP_NAME", app);
+                let builder = builder(&env).unwrap();
+                assert!(!format!("{builder:?}").contains("hush"));
+                builder.epmd_port(epmd_port).start().await.unwrap()
+            };
+            let loopback = ["127.0.0.1:0", "[::1]:0"].map(|it| it.parse().unwrap());
+            let epmd = trunkline_node::epmd::server::Server::bind(&loopback).unwrap();
+
+            let shop = start("shop", epmd.port()).await;
+            assert_eq!(shop.name().as_str(), "shop-01H9@::1");
+            let peer = start("peer", epmd.port()).await;
+            peer.connect(shop.name()).await.unwrap();
+        }
     }
 
     #[tokio::test]
