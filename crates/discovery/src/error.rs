@@ -1,10 +1,8 @@
 //! The errors of sources.
 
-use std::io;
 use std::process::ExitStatus;
 use std::time::Duration;
 
-use rustix::io::Errno;
 use trunkline_reconcile::evidence::{Answer, Unknown};
 
 use crate::clip::clip;
@@ -154,6 +152,12 @@ pub enum DiscoverError {
         /// The wrong part, which may hold a token.
         secret_text: SecretText,
     },
+    /// The list of nodes is missing or empty, so no peer will dial. Only Trunkline's own cluster gets
+    /// this variant. Other programs get the `cause`, which they may match.
+    #[doc(hidden)]
+    #[error("{cause}")]
+    #[non_exhaustive]
+    NoCluster { cause: Box<Self> },
 }
 
 /// This phrase is in the `why` of [`DiscoverError::Tls`] when the server refuses us, not we the
@@ -172,13 +176,6 @@ pub(crate) const RESET: &str = "the connection was reset";
 /// The released variants hold their cause only as text: ours, or that of the system.
 const TRANSIENT: [&str; 4] = [REFUSED, RESET, "connection reset", "(servfail)"];
 
-/// The texts by which [`DiscoverError::says_no_cluster`] knows a released variant.
-pub(crate) const NO_FILE: &str = "there is no such file";
-pub(crate) const NO_HOST: &str = "it has no host";
-pub(crate) const NO_HOSTS_FILE: &str = "there is no .hosts.erlang";
-pub(crate) const NO_READY_POD: &str = "check the spelling of the name; a headless Service lists only ready pods: \
-    if they wait for the cluster, as with min_nodes above 1, set publishNotReadyAddresses: true in it";
-
 /// The fix for a TLS error with this text, if algorithms are or may be its cause.
 pub(crate) fn algorithm_cure(text: &str) -> Option<&'static str> {
     if text.contains(NO_HANDSHAKE) {
@@ -196,6 +193,7 @@ impl DiscoverError {
     pub fn cure(&self) -> String {
         match self {
             Self::Dns { why, .. } => why.cure().into(),
+            Self::NoCluster { cause } => cause.cure(),
             Self::Connect { .. } => {
                 "check that the address is right and that no firewall is between".into()
             }
@@ -238,6 +236,11 @@ impl DiscoverError {
             status,
             secret_line: SecretText::new(clip(last)),
         }
+    }
+
+    /// Adds that this error [says that there is no cluster](Self::says_no_cluster).
+    pub(crate) fn no_cluster(self) -> Self {
+        Self::NoCluster { cause: self.into() }
     }
 
     /// Says what to do when a server of this host can't be connected to.
@@ -296,11 +299,7 @@ impl DiscoverError {
             (Self::Dns { why, .. }, "dns" | "fly" | "kubernetes_dns") => {
                 why.is_missing_name() || *why == DnsFailure::NoAddress
             }
-            (Self::File { why, .. }, "erlang_hosts") => why == NO_FILE || why == NO_HOST,
-            (Self::File { why, .. }, "file") => *why == io::Error::from(Errno::NOENT).to_string(),
-            (Self::NotReady { what, cure }, _) => {
-                what.starts_with(NO_HOSTS_FILE) || cure == NO_READY_POD
-            }
+            (Self::NoCluster { .. }, _) => true,
             _ => false,
         }
     }

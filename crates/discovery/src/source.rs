@@ -173,7 +173,7 @@ impl BuiltSource {
         me: watch::Receiver<Option<NodeName>>,
     ) -> SourceHandle {
         let (_, runs) = watch::channel(true);
-        self.run(reports, me, runs, None, false)
+        self.run(reports, me, runs, None, Role::Look)
     }
 
     /// Starts the source as a part of a cluster. It registers the local node where the strategy has
@@ -196,7 +196,20 @@ impl BuiltSource {
         runs: watch::Receiver<bool>,
         agents: Option<Arc<dyn OtherAgents>>,
     ) -> SourceHandle {
-        self.run(reports, me, runs, agents, true)
+        self.run(reports, me, runs, agents, Role::Member)
+    }
+
+    /// The same, with errors that can [say that there is no
+    /// cluster](DiscoverError::says_no_cluster). No part of the stable API.
+    #[doc(hidden)]
+    pub fn start_for_driver(
+        self,
+        reports: mpsc::Sender<Report>,
+        me: watch::Receiver<Option<NodeName>>,
+        runs: watch::Receiver<bool>,
+        agents: Option<Arc<dyn OtherAgents>>,
+    ) -> SourceHandle {
+        self.run(reports, me, runs, agents, Role::Driver)
     }
 
     fn run(
@@ -205,7 +218,7 @@ impl BuiltSource {
         me: watch::Receiver<Option<NodeName>>,
         runs: watch::Receiver<bool>,
         agents: Option<Arc<dyn OtherAgents>>,
-        registers: bool,
+        role: Role,
     ) -> SourceHandle {
         let cancel = CancellationToken::new();
         let poke = Arc::new(Notify::new());
@@ -219,7 +232,7 @@ impl BuiltSource {
             poke: Arc::clone(&poke),
             meter: meter.clone(),
             agents,
-            registers,
+            role,
         };
 
         SourceHandle {
@@ -253,7 +266,18 @@ pub struct SourceCx {
     poke: Arc<Notify>,
     meter: Meter,
     agents: Option<Arc<dyn OtherAgents>>,
-    registers: bool,
+    role: Role,
+}
+
+/// For what a source was started.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Role {
+    /// It writes to no registry.
+    Look,
+    /// It is a part of a cluster.
+    Member,
+    /// The same, and it reports to Trunkline's own driver.
+    Driver,
 }
 
 impl SourceCx {
@@ -268,13 +292,14 @@ impl SourceCx {
             meter: self.meter.clone(),
             agents: self.agents.clone(),
             runs: self.runs.clone(),
-            registers: self.registers,
+            // One source of several can't tell that there is no cluster.
+            role: self.role.min(Role::Member),
         }
     }
 
     /// Whether the source runs as a part of a cluster, and not for a mere look.
     pub(crate) fn is_in_cluster(&self) -> bool {
-        self.registers
+        self.role != Role::Look
     }
 
     /// Wakes [`poked`](Self::poked).
@@ -287,6 +312,10 @@ impl SourceCx {
         if answer.is_err() {
             self.meter.count_error();
         }
+        let answer = answer.map_err(|error| match error {
+            DiscoverError::NoCluster { cause } if self.role != Role::Driver => *cause,
+            error => error,
+        });
         let report = Report {
             source: self.id.clone(),
             answer,
@@ -305,7 +334,8 @@ impl SourceCx {
     /// The local node, if others may be told of it: its name is known, it runs, and the source was
     /// not started for a mere look.
     pub fn me_to_register(&self) -> Option<NodeName> {
-        self.me().filter(|_| self.registers && *self.runs.borrow())
+        self.me()
+            .filter(|_| self.is_in_cluster() && *self.runs.borrow())
     }
 
     /// Returns when [`me`](Self::me) differs from `last`. Never returns if it can't change.

@@ -2,7 +2,6 @@
 //! `elixir/lib/trunkline/name_servers.ex` is the other end.
 
 use std::collections::HashMap;
-use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -89,19 +88,23 @@ impl Groups {
         let is_outage = |it: &Result<_, _>| it.as_ref().is_err_and(DnsFailure::is_transient);
 
         // The last group that got a second question. That question has its own time limit.
-        let asked_twice = &AtomicUsize::new(usize::MAX);
+        let mut asked_twice = None;
+        let ask = async |index: usize, question: Question| {
+            (
+                index,
+                question.ask(&self.all[index], name, kind, until).await,
+            )
+        };
         let mut results = Vec::new();
         let mut running = FuturesUnordered::new();
         let mut asked = 0;
         loop {
             let has_ended = |group| results.iter().any(|(index, _)| *index == group);
             let is_running = |group| group < asked && !has_ended(group);
-            let must_wait =
-                owner().is_some_and(is_running) || is_running(asked_twice.load(Ordering::Relaxed));
+            let must_wait = owner().is_some_and(is_running) || asked_twice.is_some_and(is_running);
             let mut head_start = Duration::MAX;
             if let Some(group) = self.all.get(asked).filter(|_| !must_wait) {
-                let on_empty = move || asked_twice.store(asked, Ordering::Relaxed);
-                running.push(async move { (asked, ask(group, name, kind, until, on_empty).await) });
+                running.push(ask(asked, Question::First));
                 asked += 1;
                 head_start = match group.has_missed(HEAD_START) {
                     // A group that is silent for good must not delay each lookup.
@@ -111,7 +114,20 @@ impl Groups {
             }
 
             let sent = Instant::now();
-            let (index, (result, knows)) = match timeout(head_start, running.next()).await {
+            let next_end = async {
+                loop {
+                    match running.next().await? {
+                        (index, Outcome::Ends(result, knows)) => {
+                            break Some((index, result, knows));
+                        }
+                        (index, Outcome::Needs(question)) => {
+                            asked_twice = Some(index);
+                            running.push(ask(index, question));
+                        }
+                    }
+                }
+            };
+            let (index, result, knows) = match timeout(head_start, next_end).await {
                 Ok(Some(answer)) => answer,
                 Ok(None) => break,
                 Err(_) if head_start == HEAD_START => {
@@ -163,28 +179,41 @@ enum Knows {
     Perhaps,
 }
 
-/// The result, and whether the group knows the name. Addresses of the other family show that too.
-/// Calls `on_empty` before it asks for them.
-async fn ask(
-    group: &Upstream,
-    name: &Name,
-    kind: RecordType,
-    until: Instant,
-    on_empty: impl FnOnce(),
-) -> (Result<Found, DnsFailure>, Knows) {
-    let result = group.resolve(name, kind, until).await;
-    let other = match (&result, kind) {
-        (Ok(found), _) if !found.data.is_empty() => return (result, Knows::Yes),
-        (Ok(_), RecordType::A) => RecordType::AAAA,
-        (Ok(_), RecordType::AAAA) => RecordType::A,
-        _ => return (result, Knows::No),
-    };
-    on_empty();
-    let knows = match timeout(HEAD_START, group.resolve(name, other, until)).await {
-        Ok(Ok(found)) if found.data.is_empty() => Knows::No,
-        Ok(Ok(_)) => Knows::Yes,
-        Ok(Err(why)) if why.is_missing_name() => Knows::No,
-        Ok(Err(_)) | Err(_) => Knows::Perhaps,
-    };
-    (result, knows)
+/// A question to one group.
+enum Question {
+    First,
+    /// The first answer was `empty`. Addresses of the `other` family show that the group knows the
+    /// name.
+    OtherFamily {
+        empty: Found,
+        other: RecordType,
+    },
+}
+
+/// What a question leads to.
+enum Outcome {
+    /// The group's result for the first question, and whether it knows the name.
+    Ends(Result<Found, DnsFailure>, Knows),
+    Needs(Question),
+}
+
+impl Question {
+    async fn ask(self, group: &Upstream, name: &Name, kind: RecordType, until: Instant) -> Outcome {
+        let Self::OtherFamily { empty, other } = self else {
+            let then = |empty, other| Outcome::Needs(Self::OtherFamily { empty, other });
+            return match (group.resolve(name, kind, until).await, kind) {
+                (Ok(found), _) if !found.data.is_empty() => Outcome::Ends(Ok(found), Knows::Yes),
+                (Ok(empty), RecordType::A) => then(empty, RecordType::AAAA),
+                (Ok(empty), RecordType::AAAA) => then(empty, RecordType::A),
+                (result, _) => Outcome::Ends(result, Knows::No),
+            };
+        };
+        let knows = match timeout(HEAD_START, group.resolve(name, other, until)).await {
+            Ok(Ok(found)) if found.data.is_empty() => Knows::No,
+            Ok(Ok(_)) => Knows::Yes,
+            Ok(Err(why)) if why.is_missing_name() => Knows::No,
+            Ok(Err(_)) | Err(_) => Knows::Perhaps,
+        };
+        Outcome::Ends(Ok(empty), knows)
+    }
 }

@@ -1,5 +1,7 @@
 //! `file`: the nodes in a file that somebody else keeps up to date.
 
+use std::fmt::Display;
+use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 use futures_util::future::BoxFuture;
@@ -85,18 +87,24 @@ impl Poll for File {
             // The file may be on a network file system.
             let read = tokio::task::spawn_blocking(move || read(&path)).await;
             let from = self.path.display().to_string();
-            let wrong = |why| DiscoverError::File {
-                path: from.clone(),
-                why,
-                cure: "write one node a line there, NAME@HOST".into(),
-            };
-            let entries = read.unwrap_or_else(|why| Err(why.to_string()));
-            entries::answer(&from, entries.map_err(wrong)?, &self.basenames, cx).await
+            let entries = read.unwrap_or_else(|why| Err(unusable(&self.path, why)))?;
+            entries::answer(&from, entries, &self.basenames, cx).await
         })
     }
 }
 
-fn read(path: &Path) -> Result<Vec<Entry>, String> {
-    let file = short_file::read(path, MOST_BYTES as u64 + 1).map_err(|why| why.to_string())?;
-    entries::read(&file.secret_bytes).map_err(|why| why.to_string())
+fn read(path: &Path) -> Result<Vec<Entry>, DiscoverError> {
+    let file = short_file::read(path, MOST_BYTES as u64 + 1).map_err(|why| match why.kind() {
+        ErrorKind::NotFound => unusable(path, why).no_cluster(),
+        _ => unusable(path, why),
+    })?;
+    entries::read(&file.secret_bytes).map_err(|why| unusable(path, why))
+}
+
+fn unusable(path: &Path, why: impl Display) -> DiscoverError {
+    DiscoverError::File {
+        path: path.display().to_string(),
+        why: why.to_string(),
+        cure: "write one node a line there, NAME@HOST".into(),
+    }
 }

@@ -2,7 +2,10 @@
 
 use std::fs;
 
+use tokio::sync::watch;
+use trunkline_discovery::DiscoverError::{Dns, File, NotReady};
 use trunkline_discovery::config::BuildCx;
+use trunkline_reconcile::evidence::Unknown;
 
 use crate::support;
 use crate::support::dns_server::{Answer, DnsServer};
@@ -14,8 +17,20 @@ const REFUSED: Answer = Answer::Code(5);
 async fn says_no_cluster(strategy: &str, options: &str, cx: &BuildCx) -> bool {
     support::ignore_stalls();
     let options = format!("strategy = '{strategy}'\n{options}");
-    let mut running = support::start_with(&options, Some("app@10.0.0.1"), cx);
-    let error = running.next().await.answer.unwrap_err();
+    let me = Some("app@10.0.0.1");
+    let mut driven = support::run(&options, me, cx, |source, reports, me| {
+        source.start_for_driver(reports, me, watch::channel(true).1, None)
+    });
+    let error = driven.next().await.answer.unwrap_err();
+
+    // Other programs get the released variants, with the same words.
+    let mut running = support::start_with(&options, me, cx);
+    let released = running.next().await.answer.unwrap_err();
+    assert!(
+        matches!(released, Dns { .. } | File { .. } | NotReady { .. }),
+        "{released:?}"
+    );
+    assert_eq!(Unknown::from(&error), Unknown::from(released));
     error.says_no_cluster(strategy)
 }
 

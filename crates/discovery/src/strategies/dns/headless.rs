@@ -12,11 +12,14 @@ use trunkline_reconcile::evidence::{Answer, Peer};
 
 use crate::DiscoverError;
 use crate::dns::{Resolver, Said};
-use crate::error::{DnsFailure, NO_READY_POD};
+use crate::error::DnsFailure;
 use crate::source::{Poll, PollCx};
 
 /// The label of a peer that is a Service with a cluster IP. Its value is the Service's name.
 const NOT_HEADLESS: &str = "not_headless";
+
+const NO_READY_POD: &str = "check the spelling of the name; a headless Service lists only ready pods: \
+    if they wait for the cluster, as with min_nodes above 1, set publishNotReadyAddresses: true in it";
 
 /// The longest time by which the search for a cause delays an answer.
 const PATIENCE: Duration = Duration::from_millis(500);
@@ -95,7 +98,8 @@ fn without_ready_pods(error: DiscoverError) -> DiscoverError {
         DiscoverError::Dns { why, .. } if why.is_missing_name() => DiscoverError::NotReady {
             what: error.to_string(),
             cure: NO_READY_POD.into(),
-        },
+        }
+        .no_cluster(),
         _ => error,
     }
 }

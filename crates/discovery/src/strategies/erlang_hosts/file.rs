@@ -10,7 +10,6 @@ use trunkline_proto::NodeName;
 
 use crate::DiscoverError;
 use crate::env::Env;
-use crate::error::{NO_FILE, NO_HOST, NO_HOSTS_FILE};
 
 /// The name of the file in each folder.
 const NAME: &str = ".hosts.erlang";
@@ -66,13 +65,13 @@ impl Places {
                 }
             }
         }
-        Err(self.missing())
+        Err(self.missing().no_cluster())
     }
 
     fn missing(&self) -> DiscoverError {
         if let [path] = &self.0[..] {
             let cure = format!("write it, one host on a line: {EXAMPLE}");
-            return failed(path, NO_FILE.into(), &cure);
+            return failed(path, "there is no such file".into(), &cure);
         }
         let places: Vec<_> = self
             .0
@@ -80,7 +79,7 @@ impl Places {
             .map(|path| path.display().to_string())
             .collect();
         DiscoverError::NotReady {
-            what: format!("{NO_HOSTS_FILE}, looked for {}", places.join(", ")),
+            what: format!("there is no {NAME}, looked for {}", places.join(", ")),
             cure: format!("write one, one host on a line: {EXAMPLE}; or name it with path"),
         }
     }
@@ -106,7 +105,7 @@ fn hosts(path: &Path, bytes: Vec<u8>) -> Result<Vec<String>, DiscoverError> {
     })?;
     if hosts.is_empty() {
         let cure = "write the hosts into it, or switch the topology off with enabled = false";
-        return Err(failed(path, NO_HOST.into(), cure));
+        return Err(failed(path, "it has no host".into(), cure).no_cluster());
     }
     Ok(hosts)
 }
