@@ -42,7 +42,7 @@ impl Node {
     /// application doesn't notice it. `options` are further options of `spawn_opt/4` for the
     /// process that runs the call. For Trunkline's own crates.
     #[doc(hidden)]
-    pub async fn erpc_with(
+    pub async fn erpc_without_output(
         &self,
         node: &NodeName,
         name: [&str; 2],

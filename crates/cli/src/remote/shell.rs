@@ -22,7 +22,7 @@ impl Language {
     /// Elixir where it runs and has IEx. A node without it is sent none of Elixir's atoms.
     pub(crate) async fn of(me: &Node, peer: &Peer) -> Result<Self, RpcError> {
         let call = |module, function, args| {
-            me.erpc_with(&peer.node, [module, function], args, peer.timeout, vec![])
+            me.erpc_without_output(&peer.node, [module, function], args, peer.timeout, vec![])
         };
         let names = call("erlang", "registered", vec![]).await?;
         let names = names.as_list().unwrap_or_default();

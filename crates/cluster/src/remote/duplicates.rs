@@ -93,7 +93,7 @@ async fn process(probing: &ProbeConfig, target: &Target) -> Result<[Option<Term>
 
     let ask = async |module, function| {
         match caller
-            .erpc_with(
+            .erpc_without_output(
                 &target.name,
                 [module, function],
                 vec![],

@@ -126,7 +126,7 @@ impl Server {
         ];
         let result = self
             .node
-            .erpc_with(&node, ["global", "resolve_it"], args, RESOLVE, vec![])
+            .erpc_without_output(&node, ["global", "resolve_it"], args, RESOLVE, vec![])
             .await;
         result
             .inspect_err(|why| {

@@ -44,7 +44,9 @@ pub(crate) async fn peer_shows_the_log_of_an_erpc_but_not_of_our_own_calls(app: 
     app.run("{:ok, _} = Application.ensure_all_started(:logger)");
     let name @ [module, function] = ["Elixir.Shop", "complain"];
     let args = vec![term!("by the agent")];
-    let own = node.core().erpc_with(&app.name, name, args, LIMIT, vec![]);
+    let own = node
+        .core()
+        .erpc_without_output(&app.name, name, args, LIMIT, vec![]);
     own.await.unwrap();
     let call = node.erpc::<bool>(&app.name, module, function, ("by a user",), LIMIT);
     call.await.unwrap();

@@ -24,7 +24,7 @@ pub(super) async fn read_mesh(
     challenge: u32,
     limit: impl Fn(&NodeName) -> Duration,
 ) -> Option<Mesh> {
-    let nodes = caller.erpc_with(via, ["erlang", "nodes"], vec![], ANSWER_LIMIT, vec![]);
+    let nodes = caller.erpc_without_output(via, ["erlang", "nodes"], vec![], ANSWER_LIMIT, vec![]);
     let mut nodes = node_names(&nodes.await.ok()?);
     nodes.insert(via.clone());
 

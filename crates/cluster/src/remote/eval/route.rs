@@ -130,7 +130,7 @@ impl<'a> Route<'a> {
             }
 
             let options = Vec::from_iter(self.is_urgent.then(|| term!({priority, high})));
-            let call = caller.erpc_with(first, [module, function], args, limit, options);
+            let call = caller.erpc_without_output(first, [module, function], args, limit, options);
             call.await
         }
         .boxed()
