@@ -12,7 +12,7 @@ use trunkline_interop::release::Release;
 use trunkline_interop::turn::Turn;
 use trunkline_interop::{wait, workspace};
 
-use crate::release_hello::{REFERENCE, line};
+use crate::release_hello::{BUILDING, line};
 
 const LIMIT: Duration = Duration::from_secs(120);
 
@@ -86,7 +86,7 @@ fn build(podman: &Podman) {
     // The second `COPY` fails if our image lacks the notices of its libraries.
     let builder = "FROM scratch AS builder\nCOPY hello /app/_build/prod/rel/hello\nCOPY --from=trunkline /NOTICES.txt /\n";
     // A lab reaches no mirror, and this release has no `:crypto`.
-    let (stage, install) = (file("FROM debian"), line(REFERENCE, "RUN apt-get "));
+    let (stage, install) = (file("FROM debian"), line(BUILDING, "RUN apt-get "));
     assert!(stage.contains(&install), "{stage}");
     let dockerfile = format!("{builder}{}", stage.replace(&install, ""));
     fs::write(context.join("Dockerfile"), dockerfile).unwrap();

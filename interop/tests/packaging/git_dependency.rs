@@ -12,7 +12,7 @@ use trunkline_interop::process::{read_lossy, run};
 use trunkline_interop::verb::Said;
 use trunkline_interop::{wait, workspace};
 
-use crate::release_hello::{COOKIE, INSTALL, PATIENCE, Project, line};
+use crate::release_hello::{COOKIE, INSTALL, PATIENCE, Project, block, line};
 
 /// It logs its calls, and its binary is a script that runs the one under test.
 const CARGO: &str = r#"#!/bin/sh -e
@@ -203,6 +203,22 @@ fn only_a_build_that_needs_the_binary_warns_or_calls_cargo() {
     desk.project.replace("mix.exs", "sparse:", "subdir:");
     let said = desk.ok("mix deps.get && MIX_ENV=staging mix deps.compile trunkline --force");
     assert!(said.contains("building the binary"), "{said}");
+}
+
+#[test]
+fn binary_that_the_user_has_is_taken_without_cargo() {
+    let desk = Desk::with_a_small_repository();
+    desk.install_cargo();
+    let target = if cfg!(target_arch = "aarch64") {
+        "arm64"
+    } else {
+        "amd64"
+    };
+    let folder = format!("FOLDER=$PWD/mine; mkdir mine; cp \"$BINARY\" mine/trunkline-{target}");
+    let build = block(INSTALL, "sha256sum");
+    desk.ok(&format!("{folder}\nmix deps.get\n{build}"));
+    assert_eq!(desk.calls(), "");
+    desk.ok("cmp \"$BINARY\" _build/prod/rel/hello/lib/trunkline-*/priv/trunkline");
 }
 
 #[test]

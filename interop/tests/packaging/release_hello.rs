@@ -20,7 +20,7 @@ pub(crate) const COOKIE: (&str, &str) = ("RELEASE_COOKIE", "tr7nkl1neTestCookie9
 
 pub(crate) const README: &str = "elixir/README.md";
 
-pub(crate) const REFERENCE: &str = "docs/package.md";
+pub(crate) const BUILDING: &str = "docs/building.md";
 
 pub(crate) const INSTALL: &str = "docs/install.md";
 

@@ -11,7 +11,7 @@ use trunkline_interop::process::run;
 use trunkline_interop::turn::Turn;
 use trunkline_interop::{debian, wait, workspace};
 
-use crate::release_hello::{COOKIE, INSTALL, PATIENCE, Project, REFERENCE, block, line};
+use crate::release_hello::{BUILDING, COOKIE, INSTALL, PATIENCE, Project, block, line};
 
 /// What the real base image has and the lab's lacks.
 const BASE: &str = "FROM debian:bookworm-slim\n\
@@ -79,17 +79,17 @@ fn stage_of_the_reference_gives_the_binary_to_a_release_without_the_step() {
     let files = project.root.join("vendor/trunkline/dist/release");
     fs::rename(&files, project.root.join("prebuilt")).unwrap();
 
-    let copy = block(REFERENCE, "git -C ../trunkline archive").replace("../trunkline", "\"$0\"");
+    let copy = block(BUILDING, "git -C ../trunkline archive").replace("../trunkline", "\"$0\"");
     let mut sh = Command::new("sh");
     sh.args(["-ec", &copy]).arg(workspace::root());
     run(sh.current_dir(&project.root)).unwrap();
     assert!(!files.exists(), "only the stage has the binary");
 
-    let rust = format!("docker.io/library/{}", image(REFERENCE, "FROM rust:"));
+    let rust = format!("docker.io/library/{}", image(BUILDING, "FROM rust:"));
     podman.run(&["tag", "debian:bookworm-slim", &rust]).unwrap();
-    let stage = block(REFERENCE, "FROM rust:");
+    let stage = block(BUILDING, "FROM rust:");
     let stage = stage.replace("RUN cargo xtask dist", "COPY prebuilt dist/release");
-    let lines = block(REFERENCE, "ENV TRUNKLINE_RELEASE=");
+    let lines = block(BUILDING, "ENV TRUNKLINE_RELEASE=");
     let rest = dockerfile().replace(&line(INSTALL, "COPY vendor/"), &lines);
     build(&podman, &project, &format!("{stage}\n{rest}"));
 
@@ -115,7 +115,7 @@ fn stage_of_the_reference_gives_the_binary_to_a_release_without_the_step() {
 
 /// The Dockerfile of the package's reference, without its downloads.
 fn dockerfile() -> String {
-    let whole = block(REFERENCE, "FROM hexpm/");
+    let whole = block(BUILDING, "FROM hexpm/");
     let lines = whole.lines();
     let lines = lines.filter(|line| !DOWNLOADS.iter().any(|it| line.starts_with(it)));
     let dockerfile = Vec::from_iter(lines).join("\n");
@@ -137,7 +137,7 @@ fn build(podman: &Podman, project: &Project, dockerfile: &str) {
         context,
     ];
     podman.run(&base).unwrap();
-    let builder = format!("docker.io/{}", image(REFERENCE, "FROM hexpm/"));
+    let builder = format!("docker.io/{}", image(BUILDING, "FROM hexpm/"));
     let elixir = debian::elixir().unwrap();
     // The builder gets the release of this run, in front of Debian's.
     let otp = Release::default();

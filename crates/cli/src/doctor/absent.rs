@@ -2,7 +2,7 @@
 //!
 //! An unconnected peer that the agent of an examined node lists must have a link, so it fails. A
 //! planned stop makes that a warning only if the dial finds no node there, or a sound one that has
-//! yet to join. A peer that boots towards its child is a warning too. Other listed nodes are
+//! yet to join. A peer that hasn't started its child is a warning too. Other listed nodes are
 //! dialled only without NODE, and may stay apart.
 
 use std::collections::BTreeSet;
@@ -162,7 +162,7 @@ async fn dial_one(peer: Peer, is_planned: bool, fingerprints: &Fingerprints) -> 
     Dialled::new(first.peer, fingerprints).await
 }
 
-/// Whether the peer boots towards its child, and `lister` will learn that in its next attempt.
+/// Whether the peer has yet to start its child, and `lister` will learn that in its next attempt.
 async fn has_begun_to_boot(dialled: &Dialled, lister: Option<&LocalAgent>) -> bool {
     let (node, Ok(Some(me)), Some(lister)) = (&dialled.peer.node, &dialled.result, lister) else {
         return false;

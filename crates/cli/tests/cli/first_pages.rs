@@ -36,7 +36,7 @@ fn first_pages_keep_their_budgets() {
 #[test]
 fn words_are_counted_outside_code_blocks_and_generated_tables() {
     let text = "# One\n- [two `three`](no.md)\n```sh\nno\n```\n| four | · |\n|---|---|\n\
-                <!-- summary -->\n| no |\n<!-- end -->\nfive\n## Known limits\nno";
+                <!-- summary -->\n| no |\n<!-- end -->\nfive";
     assert_eq!(words(text), 5);
 }
 
@@ -192,10 +192,8 @@ fn rows(text: &str) -> impl Iterator<Item = Vec<String>> {
     lines.map(|line| Vec::from_iter(line.split_terminator('|').map(|it| it.trim().to_owned())))
 }
 
-/// The words outside code blocks and generated tables. The list of known limits at the end of a
-/// page isn't counted, because a budget must not keep a limit out of it.
+/// The words outside code blocks and generated tables.
 fn words(text: &str) -> usize {
-    let (text, _) = text.split_once("\n## Known limits\n").unwrap_or((text, ""));
     let mut is_generated = false;
     let lines = prose(text).into_iter().filter(|line| {
         let is_marker = line.starts_with("<!--");

@@ -108,6 +108,26 @@ fn section_that_the_package_names_exists() {
 }
 
 #[test]
+fn page_of_the_boot_has_the_words_of_each_warning() {
+    let page = read(&root().join("docs/boot.md"));
+    let rows = page.split_once("## A slow boot").unwrap().1.lines();
+    let rows = rows.filter_map(|it| it.strip_prefix("| ")?.split(" | ").next());
+    let shown = Vec::from_iter(rows.filter(|it| *it != "the warning says"));
+    assert_eq!(shown.len(), 7);
+
+    let package = ["application", "slow_boot", "global", "lost_names"];
+    let package = package.map(|it| format!("elixir/lib/trunkline/{it}.ex"));
+    let files = package
+        .into_iter()
+        .chain(["crates/cli/src/import/printed.rs".into()]);
+    let code = String::from_iter(files.map(|it| read(&root().join(it))));
+    for words in shown.into_iter().chain(["the application starts anyway"]) {
+        let in_code = words.replace("NODE", "#{node}");
+        assert!(page.contains(words) && code.contains(&in_code), "{words}");
+    }
+}
+
+#[test]
 fn man_pages_that_the_systemd_units_name_exist() {
     let dir = tempfile::tempdir().unwrap();
     stdout(trunkline("man --dir").arg(dir.path()));
