@@ -4,6 +4,7 @@
 use std::fs;
 use std::io::read_to_string;
 use std::net::TcpStream;
+use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
@@ -118,8 +119,18 @@ impl Project {
         self.replace("mix.exs", "deps: []", &format!("deps: [{dependency}]"));
     }
 
+    /// Mix compares times in whole seconds, so it would miss a change in the second of its last build.
     pub(crate) fn write(&self, file: &str, text: &str) {
-        fs::write(self.root.join(file), text).unwrap();
+        let path = self.root.join(file);
+        let second_of_write = || {
+            fs::write(&path, text).unwrap();
+            fs::metadata(&path).unwrap().mtime()
+        };
+        let first = second_of_write();
+        if self.root.join("_build").exists() {
+            let is_later = || (second_of_write() > first).then_some(());
+            wait::until("the next second", PATIENCE, is_later);
+        }
     }
 
     pub(crate) fn append(&self, file: &str, text: &str) {
