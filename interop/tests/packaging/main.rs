@@ -11,6 +11,7 @@ mod hex_package;
 mod hex_registry;
 mod install_script;
 mod node_settings;
+mod own_agent;
 mod own_cookie;
 mod platform_guides;
 mod rabbitmq_and_ejabberd;

@@ -379,24 +379,39 @@ fn option_that_the_agent_cannot_follow_is_named_and_its_own_files_help() -> Resu
 }
 
 #[test]
-fn allow_list_without_the_agent_is_an_error_whose_advice_helps() -> Result<()> {
+fn allow_list_without_the_probes_clusters_and_gets_one_warning_whose_advice_helps() -> Result<()> {
     let allow = |more: &str| {
         let peers = r#":"app@10.20.0.1", :"app@10.20.0.2""#;
         format!(":net_kernel.allow([{peers}{more}]); {}", child())
     };
     let site = Site::new()?;
-    let node = boot(&site.hosts[0], &[("AWAIT", "0"), (CHILDREN, &allow(""))])?;
-    let advice =
-        "add the host part of node() to net_kernel:allow/1; this admits every name with that host";
-    site.all_advise(&node, advice)?;
-    drop(node);
+    let mut nodes = Vec::new();
+    for (host, peers) in site.hosts.iter().zip(["[]", "[app@10.20.0.1]"]) {
+        let node = boot(host, &[(CHILDREN, &allow(""))])?;
+        assert!(line(&node, "init: peers").contains(peers));
+        nodes.push(node);
+    }
 
-    let with_host = |_: &Site, host: &Host| {
+    let advice = "add the host part of each node's name to that list";
+    assert!(line(&nodes[0], "alarm (probes_refused)").contains(advice));
+    for verb in [&["status"][..], &["doctor", "--timeout=60s"]] {
+        let said = Said::of(site.hosts[0].command(workspace::trunkline()).args(verb))?;
+        assert_eq!(said.out.matches(advice).count(), 1, "{said:?}");
+    }
+    let log = nodes[0].output();
+    assert_eq!(log.matches(advice).count(), 1, "{log}");
+    assert!(!log.contains("[error] trunkline"), "{log}");
+    drop(nodes);
+
+    let with_hosts = |_: &Site, host: &Host| {
         let mut command = start(host);
-        command.env(CHILDREN, allow(&format!(r#", :"{}""#, host.private())));
+        command.env(CHILDREN, allow(r#", :"10.20.0.1", :"10.20.0.2""#));
         Ok(command)
     };
-    Site::new()?.clusters(with_host).map(drop)
+    for node in Site::new()?.clusters(with_hosts)? {
+        assert!(!node.output().contains("allowed"), "{}", node.output());
+    }
+    Ok(())
 }
 
 #[test]
@@ -620,7 +635,7 @@ fn settings(host: &Host) -> PathBuf {
     host.dir().join("app/releases/0.1.0")
 }
 
-fn configure(host: &Host, text: &str) -> Result<()> {
+pub(crate) fn configure(host: &Host, text: &str) -> Result<()> {
     Ok(fs::write(host.dir().join("trunkline.toml"), text)?)
 }
 

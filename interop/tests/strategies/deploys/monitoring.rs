@@ -148,9 +148,10 @@ fn faults() -> Result<(App, [Replica; 4])> {
     let records = lists.map(|(name, n)| Record::address(name, [10, 20, 0, n]));
     app.server.serve("internal", records.into())?;
     app.hosts[2].firewall(&["ip saddr 10.20.0.2 tcp dport != 4369 drop"])?;
+    app.hosts[3].firewall(&["iif lo tcp dport 9370 reject with tcp reset"])?;
 
     let turn = Turn::of(4)?;
-    let picky = format!(":net_kernel.allow([node()]); {}", child("own.internal"));
+    let pinned = "-kernel inet_dist_listen_min 9370 inet_dist_listen_max 9370".to_owned();
     let nodes = [
         app.start(
             1,
@@ -158,7 +159,10 @@ fn faults() -> Result<(App, [Replica; 4])> {
         )?,
         app.start(2, &[("CHILDREN", child("port.internal"))])?,
         app.start(3, &[("CHILDREN", child("none.internal"))])?,
-        app.start(4, &[("CHILDREN", picky)])?,
+        app.start(
+            4,
+            &[("CHILDREN", child("own.internal")), ("ERL_FLAGS", pinned)],
+        )?,
     ];
     nodes
         .iter()
@@ -169,7 +173,7 @@ fn faults() -> Result<(App, [Replica; 4])> {
         ("cookie_mismatch", "peers_absent: 1"),
         ("port_unreachable", "peers_absent: 1"),
         ("no peers", "sources_empty: 2"),
-        ("not_allowed", "attached: 0"),
+        ("port_unreachable", "attached: 0"),
     ];
     for (node, (cause, figure)) in nodes.iter().zip(signs) {
         app.reports.until_shown(node, cause);

@@ -2,7 +2,7 @@
 
 use trunkline_agent::health::code::{
     self, CERTIFICATE_EXPIRES, DUPLICATE_NAME, GLOBAL_DISAGREES, LINK_SATURATED, LINK_STALLED,
-    MNESIA_PARTITIONED, NODE_OVERLOADED, NODE_SILENT,
+    MNESIA_PARTITIONED, NODE_OVERLOADED, NODE_SILENT, PROBES_REFUSED,
 };
 use trunkline_agent::health::{ActiveAlarm, Health};
 use trunkline_proto::NodeName;
@@ -59,7 +59,7 @@ fn judge(node: &NodeName, health: &Health, report: &Report) -> Vec<Finding> {
                 format!("the agent of {node}: {}", alarm.text),
                 &alarm.cure,
             );
-            findings.push(finding.warning_if(code == CERTIFICATE_EXPIRES));
+            findings.push(finding.warning_if(matches!(code, CERTIFICATE_EXPIRES | PROBES_REFUSED)));
         }
     }
     findings
