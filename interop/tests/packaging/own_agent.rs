@@ -94,7 +94,7 @@ fn programs_get_neither_the_links_secret_nor_a_cookie_that_the_node_keeps_to_its
     for program in ["exec", "hook"] {
         let [plain, own] = site.hosts.each_ref().map(|host| read(host, program));
         assert!(plain.contains(&format!("RELEASE_COOKIE={OWN}")), "{plain}");
-        assert!(!own.contains(OWN), "{own}");
+        assert!(!own.contains("RELEASE_COOKIE="), "{own}");
         assert!(!(plain + &own).contains("TRUNKLINE_LINK"), "{program}");
     }
     Ok(())
