@@ -72,6 +72,14 @@ impl Names {
         }
     }
 
+    /// Whether each source asks its hosts for their nodes' names.
+    pub fn learns(&self) -> bool {
+        match self.sources.is_empty() {
+            true => self.basename == Some(Naming::Learn),
+            false => self.sources.iter().all(Self::learns),
+        }
+    }
+
     /// Whether the topology contains this node, in a list or by its basename.
     pub fn lists(&self, node: &NodeName) -> bool {
         let listed = |name: &NodeName| name.canonical() == node.canonical();

@@ -1,4 +1,5 @@
-//! `fly deploy` restarts three machines in turn, with a new image.
+//! `fly deploy` restarts three machines in turn, with a new image. They lack `learn`, and have a
+//! singleton.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -12,6 +13,9 @@ use super::{Replica, Reports, alerts, built, monitoring, start_epmd};
 
 const OLD: &str = "01H3N1Z2K0";
 const NEW: &str = "01J7Q5W8XC";
+
+const STARTS: &str = "a singleton starts on this node";
+const WAITS: &str = "a singleton stays with another image";
 
 #[test]
 fn new_image_raises_nothing_and_passes_the_gate() -> Result<()> {
@@ -70,14 +74,32 @@ fn deploy(pause: Duration) -> Result<App> {
     app.list(&[0, 1, 2])?;
     second.gate("--first-round")?;
 
+    for machine in [&first, &second] {
+        machine.until_printed(WAITS);
+    }
+    let copies = || [&first, &second].map(Replica::singleton_starts);
+    assert_eq!(copies(), [0, 0], "the old image has the singleton");
+
     let third = app.restart(2, NEW)?;
+    let copies = || copies().iter().sum::<usize>() + third.singleton_starts();
+    app.reports.until("the singleton moves", || copies() > 0);
     third.gate("--first-round")?;
     third.gate("--min-peers")?;
+    assert_eq!(copies(), 1);
     app.machines = vec![first, second, third];
     app.reports.until_whole(&app.machines);
     app.reports.stay_quiet(Duration::ZERO);
     app.reports.assert_no_alert();
     Ok(app)
+}
+
+impl Replica {
+    /// The log begins with the life of the old image.
+    fn singleton_starts(&self) -> usize {
+        let log = self.process.output();
+        let own = log.split_once(&format!("hello-{NEW}@{}", self.host.fly6()));
+        own.map_or(0, |(_, life)| life.matches(STARTS).count())
+    }
 }
 
 struct App {
@@ -120,6 +142,7 @@ impl App {
         let image = format!("registry.fly.io/hello:deployment-{image}");
         let variables = [
             monitoring::variable(),
+            ("SINGLETON", "1".to_owned()),
             ("FLY_APP_NAME", "hello".to_owned()),
             ("FLY_IMAGE_REF", image),
             ("FLY_PRIVATE_IP", host.fly6().to_string()),

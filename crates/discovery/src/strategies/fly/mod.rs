@@ -45,7 +45,10 @@ fn own_names(table: &Table, env: &Env) -> Option<Names> {
     };
     let checked = config::read(&place, table, env).ok()??;
     let text = checked.config.node_basename.as_deref();
-    (!other_app).then(|| Names {
+    if other_app {
+        return Some(Names::on_hosts(text, &[])).filter(Names::learns);
+    }
+    Some(Names {
         platform: Some(Platform::Fly),
         basename: text.and_then(config::naming),
         ipv6: true,

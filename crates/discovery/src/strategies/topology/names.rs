@@ -31,3 +31,30 @@ impl Names {
         (row.names)(&own, env).or_else(partly).unwrap_or_default()
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn learn_is_recognised_in_each_spelling() {
+        let env = Env::from_iter([("FLY_APP_NAME", "hello"), ("NAMES", "learn")]);
+        for (strategy, options, expected) in [
+            ("fly", "", false),
+            ("fly", "query = 'a.internal'", false),
+            ("fly", "node_basename = 'hello-01J'", false),
+            ("fly", "node_basename = 'learn'", true),
+            ("fly", "basename = 'learn'", true),
+            ("fly", "app = 'hello'\nnode_basename = 'learn'", true),
+            ("fly", "node_basename = { env = 'NAMES' }", true),
+            ("fly", "node_basename = { template = '${NAMES}' }", true),
+            ("dns", "query = 'a.internal'", false),
+            ("dns", "query = 'a.internal'\nnode_basename = 'learn'", true),
+            ("dns", "query = { basename = 'learn', query = 'a' }", true),
+        ] {
+            let text = format!("strategy = '{strategy}'\n{options}");
+            let names = Names::of(&text.parse().unwrap(), &env);
+            assert_eq!(names.learns(), expected, "{text}");
+        }
+    }
+}

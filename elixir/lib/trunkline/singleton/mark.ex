@@ -1,0 +1,75 @@
+defmodule Trunkline.Singleton.Mark do
+  @moduledoc false
+  # A name in a node's EPMD that shows for which singletons the node competes. It needs no cookie, and ends with the node.
+  #
+  # Nodes of all versions must agree on its form: `trunkline-singletons-BITS-IMAGE`. Agents skip names with that prefix.
+  # One mark has all singletons of a node, because an agent reads only 20 names of an EPMD. So BITS is a Bloom filter.
+
+  import Bitwise
+
+  alias Trunkline.NodePort
+
+  # In milliseconds, for an EPMD's answer. TCP repeats a lost SYN after a second.
+  @limit 2_000
+
+  @here {127, 0, 0, 1}
+
+  @doc "The part of this node's name before the `@`."
+  @spec image() :: String.t()
+  def image, do: node() |> Atom.to_string() |> String.split("@") |> hd()
+
+  @doc "The bits of a singleton. A mark with ten others has them by chance in 1 of 2,000 cases."
+  @spec bits(term()) :: non_neg_integer()
+  def bits(id), do: Enum.reduce(1..4, 0, &(&2 ||| 1 <<< :erlang.phash2({id, &1}, 256)))
+
+  @doc "Shows a mark until the socket closes. Returns `nil` if EPMD doesn't take it."
+  @spec show(pos_integer()) :: :gen_tcp.socket() | nil
+  def show(bits) do
+    name = "trunkline-singletons-#{Integer.to_string(bits, 36)}-#{image()}"
+    epmd = List.to_integer(NodePort.of_epmd())
+
+    # The mark has this node's port, because `doctor` warns of a name whose port is closed.
+    with {:port, port, _} <- :erl_epmd.port_please(to_charlist(image()), @here, @limit),
+         {:ok, socket} <- :gen_tcp.connect(@here, epmd, [:binary, active: false], @limit) do
+      register(socket, name, port)
+    else
+      _ -> nil
+    end
+  end
+
+  @doc "False after EPMD has ended."
+  @spec shown?(:gen_tcp.socket() | nil) :: boolean()
+  def shown?(socket), do: socket != nil and :gen_tcp.recv(socket, 0, 0) == {:error, :timeout}
+
+  @doc "The marks at these addresses, as `{host, image, bits}`. A silent host has none."
+  @spec read([String.t()]) :: [{String.t(), String.t(), integer()}]
+  def read(hosts) do
+    options = [timeout: @limit, on_timeout: :kill_task, max_concurrency: length(hosts) + 1]
+
+    for {:ok, {host, {:ok, names}}} <- Task.async_stream(hosts, &{&1, names(&1)}, options),
+        {~c"trunkline-singletons-" ++ mark, _port} <- names,
+        {bits, "-" <> image} <- [Integer.parse(to_string(mark), 36)],
+        do: {host, image, bits}
+  end
+
+  # ALIVE2_REQ of a hidden node, and ALIVE2_X_RESP.
+  defp register(socket, name, port) do
+    request = <<120, port::16, 72, 0, 6::16, 5::16, byte_size(name)::16, name::binary, 0::16>>
+
+    with :ok <- :gen_tcp.send(socket, [<<byte_size(request)::16>>, request]),
+         {:ok, <<_tag, 0, _creation::binary>>} <- :gen_tcp.recv(socket, 0, @limit) do
+      socket
+    else
+      _ ->
+        :gen_tcp.close(socket)
+        nil
+    end
+  end
+
+  # OTP's parser trusts the answer.
+  defp names(host) do
+    with {:ok, ip} <- :inet.parse_address(to_charlist(host)), do: :erl_epmd.names(ip)
+  catch
+    _kind, _reason -> :error
+  end
+end
