@@ -1,4 +1,4 @@
-//! The first machine of a deploy on Fly, beside two that run the old image.
+//! The first machine of a deploy on Fly, beside two that run the old image. The deploy halts there.
 
 use trunkline_interop::dns::Record;
 use trunkline_interop::member::PATIENCE;
@@ -67,15 +67,23 @@ fn machines_with_another_image_are_one_line_in_the_log_status_and_doctor() {
         },
     );
 
+    // The deploy halts. This setting shortens the alarm's ten minutes to 3 s.
     drop(agent);
-    configure(
-        new,
-        "[topologies.fly]\nstrategy = 'fly'\nnode_basename = 'learn'",
-    );
+    let engine = "[engine]\nbackoff_min = '25ms'\nbackoff_max = '25ms'\n";
+    configure(new, engine);
     let agent = start(new, &["run"], &vars);
+    until_said(&agent, "alarm (two_images): the app is still two clusters");
+    let said = Said::of(&mut trunkline(new, &["doctor", "--json"], &vars)).unwrap();
+    let has_both = said.out.contains(r#""two_images""#) && said.out.contains("finish the deploy");
+    assert!(said.code == 1 && has_both, "{said:?}");
+
+    let learn = "[topologies.fly]\nstrategy = 'fly'\nnode_basename = 'learn'";
+    configure(new, &format!("{engine}{learn}"));
+    verb("reload");
     for old in &nodes[1..] {
         until_said(&agent, &format!("connected · {}", old.name()));
     }
+    until_said(&agent, "alarm over (two_images)");
 }
 
 /// The third machine is of a process group without a node.
