@@ -16,6 +16,7 @@ mod platform_guides;
 mod rabbitmq_and_ejabberd;
 mod release_boot;
 mod release_child;
+mod release_fly;
 mod release_guides;
 mod release_hello;
 mod release_image;

@@ -1,52 +1,15 @@
-//! Follows the guides for Fly and for systemd in a project that has renamed its child. Two nodes
-//! form a cluster, and the guide's command shows that.
+//! Follows the guide for systemd in a project that has renamed its child. Two nodes form a
+//! cluster, and the guide's command shows that.
 
 use std::path::Path;
 use std::process::Command;
 
 use anyhow::Result;
-use trunkline_interop::fly::machine;
-use trunkline_interop::fly::{Fly, Settings, zone};
 use trunkline_interop::netns::Lab;
 use trunkline_interop::process::run;
 use trunkline_interop::wait;
 
 use crate::release_hello::{self, App, COOKIE, PATIENCE, Project};
-
-/// The child of `Project::move_to_child`.
-const CHILD: &str =
-    "{Trunkline, query: Application.get_env(:hello, :dns_cluster_query) || :ignore}";
-
-#[test]
-fn child_of_the_fly_guide_joins_machines_of_two_images() -> Result<()> {
-    let block = |text| block("fly", text);
-    assert!(block("-{DNSCluster, ").ends_with(&format!("\n+{CHILD},")));
-    let folder = tempfile::tempdir()?;
-    let project = with_child(folder.path(), &block("node_basename: \"learn\""));
-    project.write("rel/env.sh.eex", &block("export RELEASE_NODE="));
-    let built = project.build("built");
-
-    let mut fly = Fly::new(Settings::default())?;
-    let mut nodes = Vec::new();
-    for n in [1, 2] {
-        fly.create(n, &machine::App::hello())?;
-        let app = built.install(&fly.member(n).host);
-        let mut start = app.bin("server");
-        start.envs(fly.machine(n).environment());
-        let image = format!("registry.fly.io/hello:deployment-01K000000{n}");
-        start
-            .env("FLY_IMAGE_REF", image)
-            .envs([COOKIE, ("RELEASE_MODE", "embedded")]);
-        nodes.push((app, start));
-    }
-    let records = fly.zone_of(&[1, 2]);
-    fly.server.serve(zone::ORIGIN, records)?;
-
-    let console = block("fly ssh console");
-    let typed = console.split('"').nth(1).unwrap();
-    form_a_cluster(nodes, typed.strip_prefix("/app/").unwrap());
-    Ok(())
-}
 
 /// The guides for Kubernetes, Droplets and other platforms have the same child.
 #[test]

@@ -1,5 +1,5 @@
-//! An application with a singleton and two workers moves from `dns_cluster` by the README's lines and
-//! the guide "Singletons". Each new replica starts before the old one stops.
+//! An application with a singleton and two workers moves from `dns_cluster` by that guide's lines
+//! and the guide "Singletons". Each new replica starts before the old one stops.
 
 use std::fs;
 use std::net::IpAddr;
@@ -19,13 +19,15 @@ use crate::release_hello::{App, Built, COOKIE, PATIENCE, Project, block, line};
 
 const GUIDE: &str = "docs/guides/singletons.md";
 
+const MOVE: &str = "docs/guides/moving-from-dns_cluster.md";
+
 const APPLICATION: &str = "lib/hello/application.ex";
 
 const QUERY: &str = "hello.internal";
 
-const STARTS: &str = "[info] trunkline: a singleton starts on this node · Hello.Counter";
+pub(crate) const STARTS: &str = "[info] trunkline: a singleton starts on this node · Hello.Counter";
 
-/// The README's worker. Like Oban's global peer, it leads if it gets a lock at its start.
+/// The diff's worker. Like Oban's global peer, it leads if it gets a lock at its start.
 const WORKER: &str = r#"
 defmodule Hello.Worker do
   use Agent
@@ -111,12 +113,12 @@ fn rolling_deploys(otp: Release) -> Result<()> {
     Ok(())
 }
 
-/// The tree of the README's diff before the change, and the guide's server without a wrapper.
+/// The tree of the move's diff before the change, and the guide's server without a wrapper.
 fn build_before(project: &Project) -> Built {
     project.write("lib/worker.ex", WORKER);
     project.write("lib/cache.ex", CACHE);
     project.write("lib/counter.ex", &renamed(&block(GUIDE, "defmodule ")));
-    let tree = readme_tree('-').replace("Hello.Endpoint", "Hello.Counter,\nHello.Endpoint");
+    let tree = moved_tree('-').replace("Hello.Endpoint", "Hello.Counter,\nHello.Endpoint");
     write_tree(project, &tree);
     project.build("before")
 }
@@ -124,12 +126,12 @@ fn build_before(project: &Project) -> Built {
 fn build_after(project: &Project) -> Built {
     project.add_dependency();
     fs::remove_file(project.root.join("lib/dns_cluster.ex")).unwrap();
-    let start = line("README.md", "config :trunkline, start:");
+    let start = line(MOVE, "config :trunkline, start:");
     let config = format!("{start}\nimport_config");
     project.replace("config/config.exs", "import_config", &config);
 
     let singleton = renamed(&block("README.md", "{Trunkline.Singleton, "));
-    let tree = readme_tree('+').replace("Hello.Endpoint", &format!("{singleton}\nHello.Endpoint"));
+    let tree = moved_tree('+').replace("Hello.Endpoint", &format!("{singleton}\nHello.Endpoint"));
     write_tree(project, &tree);
     project.build("after")
 }
@@ -140,9 +142,9 @@ fn build_broken(project: &Project) -> Built {
     project.build("broken")
 }
 
-/// The children in the README's diff, on one side of it. The project has no Phoenix.
-fn readme_tree(side: char) -> String {
-    let diff = block("README.md", "-{DNSCluster, ");
+/// The children in the move's diff, on one side of it. The project has no Phoenix.
+fn moved_tree(side: char) -> String {
+    let diff = block(MOVE, "-{DNSCluster, ");
     let (_, rest) = diff.split_once("application.ex\n").unwrap();
     let lines = rest.lines().take_while(|it| !it.is_empty());
     let lines = lines.filter_map(|it| it.strip_prefix([side, ' ']));
@@ -160,7 +162,7 @@ fn write_tree(project: &Project, children: &str) {
     );
 }
 
-fn renamed(code: &str) -> String {
+pub(crate) fn renamed(code: &str) -> String {
     let code = code.replace("MyAppWeb", "Hello").replace("MyApp", "Hello");
     code.replace("my_app", "hello")
 }

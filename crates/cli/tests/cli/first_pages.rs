@@ -40,9 +40,10 @@ fn words_are_counted_outside_code_blocks_and_generated_tables() {
     assert_eq!(words(text), 5);
 }
 
-/// `interop/tests/packaging/release_move.rs` deploys the guide's lines.
+/// `interop/tests/packaging/release_move.rs` deploys the guide's lines, and `release_fly.rs` the
+/// README's. Under plain DNS, `learn` can merge two applications.
 #[test]
-fn readmes_show_the_three_lines_of_the_guide() {
+fn readmes_show_the_three_lines_of_the_guide_and_learn_only_for_fly() {
     let diff = |name| {
         let text = page(name);
         let (_, rest) = text.split_once("```diff\n").unwrap();
@@ -50,7 +51,10 @@ fn readmes_show_the_three_lines_of_the_guide() {
     };
     let guide = diff("docs/guides/moving-from-dns_cluster.md");
     assert_eq!(guide.lines().filter(|it| it.starts_with('+')).count(), 3);
-    assert_eq!(diff("README.md"), guide);
+    assert!(!guide.contains("learn"));
+    let on_fly = ":ignore,\n+ node_basename: \"learn\"},\n {";
+    assert_eq!(diff("README.md"), guide.replace(":ignore},\n {", on_fly));
+    assert!(page("docs/guides/fly.md").contains(on_fly.trim_end_matches([' ', '{'])));
     assert_eq!(diff("elixir/README.md"), guide);
 }
 
