@@ -12,6 +12,7 @@ use trunkline_reconcile::healing::{Ask, Listing, Path, View};
 use crate::world::node;
 
 mod auto;
+mod databases;
 mod stale_links;
 mod watch;
 
@@ -52,7 +53,12 @@ impl Agent {
     }
 
     fn departed(&mut self, departed: &[u8]) {
+        self.stopped(departed, &[]);
+    }
+
+    fn stopped(&mut self, departed: &[u8], stopped: &[u8]) {
         let mut listing = Listing::default();
+        listing.stopped = nodes(stopped);
         listing.listed = &nodes(&[1, 2, 3, 4, 6]) - &nodes(departed);
         (listing.age, listing.departed) = (Some(Duration::ZERO), nodes(departed));
         self.tell(Input::Listed(listing));

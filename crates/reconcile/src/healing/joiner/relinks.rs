@@ -58,7 +58,7 @@ impl Joiner {
     pub(super) fn note_link(&mut self, peer: &NodeName) {
         let now = self.healing.now;
         let is_back = self.dials.was_lost(now, peer) && self.healing.listing.listed.contains(peer);
-        if is_back && self.mode != Mode::Direct {
+        if is_back && self.mode() != Mode::Direct {
             self.relinks.due = Some((peer.clone(), later(now, RELINKED)));
         }
         self.relinks.link_changed(peer);

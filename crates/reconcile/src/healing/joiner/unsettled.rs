@@ -16,7 +16,7 @@ use crate::healing::times::{SETTLING, later};
 impl Joiner {
     /// Our mesh is about to change, so the next rounds may not see the paths that are broken now.
     pub(super) fn unsettle(&mut self) {
-        if self.mode == Mode::Auto {
+        if self.mode() == Mode::Auto {
             self.healing.unsettle();
         }
     }

@@ -7,6 +7,7 @@ use trunkline_proto::{Creation, Instant, NodeName};
 
 use super::Knock;
 use super::times::KNOCK;
+use crate::healing::Listing;
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Episode {
@@ -58,6 +59,20 @@ impl Database {
 }
 
 impl Episode {
+    /// Whether the missed `node` can be dropped without harm to a database. To a database a dropped
+    /// member is a partition, which may need an operator (ADR 3). And the return of any dropped node
+    /// can cut the links between a database's members. A stopped machine doesn't return with links.
+    pub(super) fn spares_databases(
+        &self,
+        node: &NodeName,
+        listing: &Listing,
+        has_database: bool,
+    ) -> bool {
+        let is_asked = |it: &Missed| it.database == Database::NotShared;
+        let has_none = !has_database && self.database == Database::NotShared;
+        has_none && self.missed.get(node).is_some_and(is_asked) || listing.stopped.contains(node)
+    }
+
     pub(super) fn lacks_databases(&self) -> bool {
         let is_unknown = |it: &Missed| it.count > 0 && it.database == Database::Unknown;
         self.database == Database::Unknown || self.missed.values().any(is_unknown)

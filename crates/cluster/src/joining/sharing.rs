@@ -1,0 +1,164 @@
+//! Asks nodes whether they share a database. The joiner's `databases` decides what follows.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use trunkline_etf::Term;
+use trunkline_node::Node;
+use trunkline_proto::NodeName;
+use trunkline_reconcile::healing::Sharing;
+
+use super::steps::Steps;
+use crate::beam::calls::{ANSWER_LIMIT, Beam};
+use crate::beam::databases;
+use crate::remote::eval::{Route, node_names};
+
+/// The `persistent_term` in which an agent says that its node is beside Mnesia. Agents of all
+/// versions read it.
+pub(super) const BESIDE: &str = "trunkline_beside_mnesia";
+
+/// The `persistent_term` in which the Elixir package has the nodes of the schema on disc.
+const SCHEMA: &str = "trunkline_mnesia_schema";
+
+/// The keys of `mnesia_gvar` behind `db_nodes`. A call of Mnesia's own would load its modules.
+const DB_NODES: &str =
+    "[{{{schema, disc_copies}, '$1'}, [], ['$1']}, {{{schema, ram_copies}, '$1'}, [], ['$1']}]";
+
+/// A survey asks at most this many linked peers.
+const SURVEYED: usize = 8;
+
+/// The seconds before each survey after the links have changed. The last one repeats, because
+/// Mnesia may join at any time.
+const PAUSES: [u64; 6] = [1, 1, 2, 4, 8, 20];
+
+/// What one node has said. A node that is silent, or lacks a function, has said nothing.
+#[derive(Default)]
+struct Said {
+    db_nodes: BTreeSet<NodeName>,
+    is_beside: bool,
+}
+
+impl Said {
+    /// Takes one round trip. Each call is a lookup in a table, so it goes ahead of the run queue.
+    async fn read(route: Route<'_>) -> Self {
+        let route = route.urgent();
+        let stored = |key| route.call("persistent_term", "get", vec![Term::atom(key), Term::nil()]);
+        let keys = DB_NODES.parse().expect("the keys are a term");
+        let running = route.call("ets", "select", vec![Term::atom("mnesia_gvar"), keys]);
+        let (running, schema, beside) = tokio::join!(running, stored(SCHEMA), stored(BESIDE));
+
+        let running = running.unwrap_or_default();
+        let db_nodes = match running.as_list().unwrap_or_default() {
+            [] => node_names(&schema.unwrap_or_default()),
+            lists => lists.iter().flat_map(node_names).collect(),
+        };
+        let is_beside = beside.is_ok_and(|it| it.is_atom("true"));
+        Self {
+            db_nodes,
+            is_beside,
+        }
+    }
+
+    fn sharing(&self) -> Sharing {
+        match (self.db_nodes.len(), self.is_beside) {
+            (2.., _) => Sharing::Mnesia,
+            (_, true) => Sharing::BesideMnesia,
+            _ => Sharing::No,
+        }
+    }
+}
+
+/// Asks `peer`, which `caller` is connected to, and our `own` node unless that is a Rust node.
+pub(super) async fn ask(
+    own: Option<&Beam>,
+    caller: &Node,
+    peer: &NodeName,
+    limit: Duration,
+) -> BTreeMap<NodeName, Sharing> {
+    let ours = async {
+        let own = own?;
+        let said = Said::read(Route::new(&own.node, &own.name, limit)).await;
+        // Our own mark only repeats what the joiner knows.
+        (said.sharing() == Sharing::Mnesia).then_some((own.name.clone(), said.db_nodes))
+    };
+    let (ours, theirs) = tokio::join!(ours, Said::read(Route::new(caller, peer, limit)));
+
+    let mut all = BTreeMap::from([(peer.clone(), theirs.sharing())]);
+    if let Some((own, db_nodes)) = ours {
+        // A member that boots may not have read its own schema yet.
+        let member = db_nodes.contains(peer).then(|| peer.clone());
+        all.extend(
+            member
+                .into_iter()
+                .chain([own])
+                .map(|it| (it, Sharing::Mnesia)),
+        );
+    }
+    all
+}
+
+/// Looks for a database among the linked peers, a few at a time.
+#[derive(Debug, Default)]
+pub(super) struct Surveys {
+    /// The number of surveys since the links have changed.
+    count: usize,
+    /// The last peer that was asked.
+    last: Option<NodeName>,
+}
+
+impl Surveys {
+    /// The links have changed. Returns the pause before the next survey.
+    pub(super) fn restart(&mut self) -> Duration {
+        self.count = 0;
+        self.pause()
+    }
+
+    /// The pause after a survey.
+    pub(super) fn pause(&mut self) -> Duration {
+        let seconds = PAUSES[self.count.min(PAUSES.len() - 1)];
+        self.count = self.count.saturating_add(1);
+        Duration::from_secs(seconds)
+    }
+
+    /// The next of `links` to ask.
+    pub(super) fn next(&mut self, links: &BTreeSet<NodeName>) -> Vec<NodeName> {
+        let last = self.last.as_ref();
+        let (asked, rest): (Vec<_>, Vec<_>) = links.iter().partition(|it| Some(*it) <= last);
+        let next = Vec::from_iter(rest.into_iter().chain(asked).take(SURVEYED).cloned());
+        self.last = next.last().cloned();
+        next
+    }
+}
+
+impl Steps {
+    /// Those of the linked `peers` that share a database.
+    pub(super) async fn survey(self, peers: Vec<NodeName>) -> Vec<(NodeName, Sharing)> {
+        let me = self.me();
+        let beam = Beam::of(self.caller(me), me);
+        let ask = async |peer: NodeName| {
+            let route = Route::new(&beam.node, me, ANSWER_LIMIT).to(&peer);
+            let (said, ra) = tokio::join!(Said::read(route), databases::ra_members(&beam, &peer));
+            match said.sharing() {
+                Sharing::Mnesia => Some((peer, Sharing::Mnesia)),
+                _ => (!ra.ok()?.is_empty()).then_some((peer, Sharing::Ra)),
+            }
+        };
+        let answers = join_all(peers.into_iter().map(ask)).await;
+        answers.into_iter().flatten().collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn surveys_take_all_links_in_turn() {
+        let links = BTreeSet::from_iter((10..30).map(|n| format!("a{n}@h").parse().unwrap()));
+        let mut surveys = Surveys::default();
+        let rounds = [(); 3].map(|()| surveys.next(&links));
+        assert!(rounds.iter().all(|it| it.len() == SURVEYED));
+        assert_eq!(BTreeSet::from_iter(rounds.concat()), links);
+    }
+}

@@ -1,0 +1,110 @@
+//! Remembers what nodes have said about a shared database.
+//!
+//! Mnesia doesn't heal after one cut, so a test after the first failure comes too late. Once a node
+//! shows a shared Mnesia database, [`Mode::Auto`] therefore acts as [`Mode::Tested`]. The driver asks
+//! with each look, and again just before each direct dial.
+
+use alloc::collections::BTreeMap;
+
+use trunkline_proto::{Instant, NodeName};
+
+use super::{Joiner, Mode};
+use crate::healing::Sharing;
+use crate::healing::times::{BETWEEN_ATTEMPTS, later};
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Databases {
+    peers: BTreeMap<NodeName, Said>,
+    /// Some node has shown Mnesia. It stays, because a node that is cut off can't ask again.
+    has_met_mnesia: bool,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Said {
+    sharing: Sharing,
+    /// When it is forgotten. `None` while the peer is linked, or an attempt at it runs.
+    until: Option<Instant>,
+}
+
+impl Databases {
+    pub(super) fn forget(&mut self, peer: &NodeName) {
+        self.peers.remove(peer);
+    }
+
+    pub(super) fn next(&self) -> Option<Instant> {
+        self.peers.values().filter_map(|it| it.until).min()
+    }
+}
+
+impl Joiner {
+    /// Whether a node has shown a shared Mnesia database, since the start.
+    pub const fn has_met_mnesia(&self) -> bool {
+        self.databases.has_met_mnesia
+    }
+
+    /// Whether our node answers [`Sharing::BesideMnesia`]. What it has from such an answer is not
+    /// passed on, or it would outlast the database.
+    pub fn is_beside_mnesia(&self) -> bool {
+        self.peers_that(Sharing::Mnesia).next().is_some()
+    }
+
+    /// Whether a linked peer has said that it shares Mnesia.
+    pub fn is_linked_to_mnesia(&self) -> bool {
+        let mut members = self.peers_that(Sharing::Mnesia);
+        members.any(|it| self.healing.links.contains(it))
+    }
+
+    /// The running peers that our node must be linked to before it starts Mnesia. Without them it
+    /// would make a database of its own, or dial across a broken path.
+    pub fn awaited_by_mnesia(&self) -> impl Iterator<Item = &NodeName> {
+        let is_apart = !self.is_linked_to_mnesia();
+        let beside = self.peers_that(Sharing::BesideMnesia);
+        let peers = self.peers_that(Sharing::Mnesia);
+        let peers = peers.chain(beside.filter(move |_| is_apart));
+        peers.filter(|it| !self.healing.links.contains(*it))
+    }
+
+    /// Whether a linked peer has said that it shares a database. It can't once it is silent.
+    pub(super) fn is_linked_to_database(&self) -> bool {
+        let mut members = self.peers_that(Sharing::Ra);
+        self.is_linked_to_mnesia() || members.any(|it| self.healing.links.contains(it))
+    }
+
+    fn peers_that(&self, sharing: Sharing) -> impl Iterator<Item = &NodeName> {
+        let peers = self.databases.peers.iter();
+        peers.filter_map(move |(peer, said)| (said.sharing == sharing).then_some(peer))
+    }
+
+    pub(super) fn mode(&self) -> Mode {
+        match self.configured {
+            Mode::Auto if self.has_met_mnesia() => Mode::Tested,
+            mode => mode,
+        }
+    }
+
+    pub(super) fn note_sharing(&mut self, node: NodeName, sharing: Sharing) {
+        if sharing == Sharing::No {
+            return self.databases.forget(&node);
+        }
+        if node != self.healing.me {
+            let until = None;
+            self.databases.peers.insert(node, Said { sharing, until });
+        }
+
+        let before = self.mode();
+        self.databases.has_met_mnesia |= sharing != Sharing::Ra;
+        if self.mode() != before {
+            self.take_dials_back();
+        }
+    }
+
+    pub(super) fn expire_sharing(&mut self) {
+        let now = self.healing.now;
+        self.databases.peers.retain(|peer, said| {
+            let is_there = self.healing.links.contains(peer) || self.dials.has(peer);
+            let until = said.until.unwrap_or(later(now, BETWEEN_ATTEMPTS));
+            said.until = (!is_there).then_some(until);
+            is_there || until > now
+        });
+    }
+}

@@ -1,0 +1,117 @@
+//! Beside a shared Mnesia database each join is tested, and the boot waits.
+
+use trunkline_reconcile::healing::Sharing;
+
+use super::*;
+
+/// The mesh of the nodes 1 to 3 shares Mnesia. Our node can't reach node `broken`.
+fn beside_mnesia(broken: u8) -> impl Fn(&Job) -> Option<Outcome> {
+    move |job| {
+        let mut outcome = look(job, &[1, 2, 3]).or_else(|| test(job, broken))?;
+        if let (Job::Ask(Ask::Look { node: peer }), Outcome::Looked(Ok(Some(view)))) =
+            (job, &mut outcome)
+            && *peer != node(5)
+        {
+            view.sharing.insert(peer.clone(), Sharing::Mnesia);
+        }
+        Some(outcome)
+    }
+}
+
+fn awaited(agent: &Agent) -> BTreeSet<NodeName> {
+    agent.joiner.awaited_by_mnesia().cloned().collect()
+}
+
+/// The answer of one peer may come before, between or after the other peers' turns.
+#[test]
+fn no_untested_dial_follows_a_peers_word_in_any_order() {
+    for sharing in [Sharing::Mnesia, Sharing::BesideMnesia] {
+        for turn in [Input::Accepted, Input::Greeted] {
+            for before_word in 1..=3 {
+                let mut agent = Agent::auto(&[], beside_mnesia(3));
+                let (early, late) = [1, 2, 3].split_at(before_word);
+                early.iter().for_each(|it| agent.tell(turn(node(*it))));
+                assert!(agent.joiner.may_dial(&node(1)));
+                agent.tell(Input::Sharing(node(1), sharing));
+                late.iter().for_each(|it| agent.tell(turn(node(*it))));
+
+                let has_turn = |peer: &u8| !agent.dials(*peer).is_empty();
+                let taken_back = Vec::from_iter([1, 2, 3].into_iter().filter(has_turn));
+                agent.outputs.clear();
+                for peer in taken_back {
+                    assert!(!agent.joiner.may_dial(&node(peer)));
+                    agent.tell(Input::Ended(node(peer)));
+                    agent.greet(&[peer]);
+                }
+                agent.run(60_000);
+                assert!((1..=3).all(|peer| agent.dials(peer).is_empty()));
+            }
+        }
+    }
+}
+
+#[test]
+fn own_database_has_joins_tested_and_ra_or_none_does_not() {
+    for (of, sharing, is_tested) in [
+        (5, Sharing::Mnesia, true),
+        (1, Sharing::Ra, false),
+        (1, Sharing::No, false),
+    ] {
+        let mut agent = Agent::auto(&[], |_| None);
+        agent.greet(&[1]);
+        agent.tell(Input::Sharing(node(of), sharing));
+        assert_eq!(agent.joiner.may_dial(&node(1)), !is_tested, "{sharing:?}");
+        assert_eq!(awaited(&agent), nodes(&[]));
+    }
+}
+
+#[test]
+fn direct_joins_stay_direct() {
+    let mut agent = Agent::auto(&[], |_| None);
+    agent.tell(Input::Mode(Mode::Direct));
+    agent.greet(&[1]);
+    agent.tell(Input::Sharing(node(1), Sharing::Mnesia));
+    assert!(agent.joiner.may_dial(&node(1)));
+}
+
+#[test]
+fn silent_peer_is_dialled_late_beside_mnesia() {
+    let mut agent = Agent::auto(&[], |_| None);
+    agent.tell(Input::Sharing(node(5), Sharing::Mnesia));
+    agent.greet(&[1]);
+    agent.run(60_000);
+    assert_eq!(agent.dials(1), [15_000]);
+}
+
+#[test]
+fn boot_waits_for_each_member_until_it_is_linked_or_gone() {
+    let mut agent = Agent::new(&[], beside_mnesia(3));
+    agent.greet(&[1, 2]);
+    agent.run(60_000);
+    assert_eq!(awaited(&agent), nodes(&[1, 2]));
+    assert!(agent.joiner.is_beside_mnesia());
+
+    // Another newcomer is no member.
+    agent.tell(Input::Up(node(6)));
+    agent.tell(Input::Up(node(1)));
+    assert_eq!(awaited(&agent), nodes(&[2]));
+
+    agent.tell(Input::Ended(node(2)));
+    agent.run(6_000);
+    assert_eq!(awaited(&agent), nodes(&[2]), "the next attempt may follow");
+    agent.run(2_000);
+    assert_eq!(awaited(&agent), nodes(&[]));
+}
+
+#[test]
+fn hearsay_holds_only_a_node_that_is_apart_and_is_not_passed_on() {
+    let mut agent = Agent::new(&[], |_| None);
+    agent.greet(&[1]);
+    agent.tell(Input::Sharing(node(1), Sharing::BesideMnesia));
+    assert_eq!(awaited(&agent), nodes(&[1]));
+    assert!(!agent.joiner.is_beside_mnesia());
+
+    agent.tell(Input::Up(node(2)));
+    agent.tell(Input::Sharing(node(2), Sharing::Mnesia));
+    assert_eq!(awaited(&agent), nodes(&[]));
+}
