@@ -120,6 +120,37 @@ async fn greeting_that_the_peer_closes_is_repeated_but_not_for_ever() {
     }
 }
 
+/// With `Proof::No` the greeting keeps no connection, as beside eight other peers.
+#[tokio::test(flavor = "multi_thread")]
+async fn peer_is_looked_at_before_its_link_only_if_it_shares_mnesia() {
+    for proof in [Proof::WhenItFails, Proof::No] {
+        for (db_nodes, is_tested) in [("[[peer@h]]", false), ("[[peer@h], [other@h]]", true)] {
+            let scene = Scene::new().await;
+            scene.member.set_joins(Joins::Auto);
+            let peer = scene.peer("peer", COOKIE).await;
+            let select = move |_, _| async move { Ok(db_nodes.parse().unwrap()) };
+            peer.node.export("ets", "select", select);
+
+            let (looks, mut looked) = tokio::sync::mpsc::unbounded_channel();
+            let node = peer.node.clone();
+            peer.node.export("trunkline", "look", move |_, _| {
+                looks
+                    .send(node.connection(&name("me@127.0.0.1")).is_none())
+                    .ok();
+                async { Ok(term!(nothing)) }
+            });
+
+            let attempt = scene.member.connect(peer.dial(), proof).await;
+            assert_eq!(attempt.result, Ok(()));
+            assert_eq!(
+                looked.try_recv().ok(),
+                is_tested.then_some(true),
+                "{proof:?}"
+            );
+        }
+    }
+}
+
 const PROBE: &str = "rem-trunkline-probe-me@127.0.0.1";
 
 /// A visible member that dials its peers directly.
@@ -175,11 +206,7 @@ impl Scene {
 
     fn connect(&self, peer: &Peer) -> JoinHandle<Attempt> {
         let member = Arc::clone(&self.member);
-        let dial = Dial {
-            node: peer.node.name().clone(),
-            address: None,
-            port: Some(peer.port),
-        };
+        let dial = peer.dial();
         tokio::spawn(async move { member.connect(dial, Proof::WhenItFails).await })
     }
 }
@@ -208,6 +235,14 @@ impl Peer {
             }
         });
         peer
+    }
+
+    fn dial(&self) -> Dial {
+        Dial {
+            node: self.node.name().clone(),
+            address: None,
+            port: Some(self.port),
+        }
     }
 
     fn admit(&self, connections: usize) {
