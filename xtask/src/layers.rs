@@ -16,6 +16,7 @@ const DISCOVERY: Layers = Layers {
         // Plain types and tools.
         "clip",
         "short_file",
+        "text",
         "yaml",
         "env",
         "usage",
@@ -202,6 +203,7 @@ const CLI: Layers = Layers {
     modules: &[
         // The console, and tools that need nothing else.
         "console",
+        "atomic_file",
         "os",
         "open_files",
         "runtime",

@@ -98,7 +98,6 @@ impl Names {
     /// The well-formed certificates in a PEM text.
     #[must_use]
     pub fn of_pem(pem: &[u8]) -> Vec<Self> {
-        let pem = pem.strip_prefix("\u{feff}".as_bytes()).unwrap_or(pem);
         let all = CertificateDer::pem_slice_iter(pem).map_while(Result::ok);
         all.filter_map(|der| Self::of(&der)).collect()
     }

@@ -194,7 +194,7 @@ pub(crate) fn random_cookie() -> Result<String, Failure> {
         let cure = "look at the operating system's random source";
         Failure::operation(format!("no random numbers: {why}"), "getrandom", cure)
     })?;
-    Ok(bytes.iter().map(|byte| format!("{byte:02x}")).collect())
+    Ok(data_encoding::HEXLOWER.encode(&bytes))
 }
 
 fn command(log_level: &str) -> Command {

@@ -42,7 +42,8 @@ pub(crate) fn files(tls: &Tls, host: Option<&str>) -> Vec<Finding> {
 }
 
 fn certificates(file: &Path) -> Vec<Names> {
-    Names::of_pem(&fs::read(file).unwrap_or_default())
+    let pem = fs::read(file).unwrap_or_default();
+    Names::of_pem(trunkline_discovery::text::decode_pem(&pem).as_bytes())
 }
 
 fn dates(which: &str, names: &Names) -> Finding {

@@ -107,7 +107,7 @@ fn exports_file_has_no_cookie() {
     assert!(
         !left
             .iter()
-            .any(|name| name.to_string_lossy().ends_with(".new")),
+            .any(|name| name.to_string_lossy().starts_with(".tmp")),
         "{left:?}"
     );
 }

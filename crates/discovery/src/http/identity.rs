@@ -8,6 +8,8 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::sign::CertifiedKey;
 use rustls::{Error, InconsistentKeys};
 
+use crate::text::decode_pem;
+
 /// A certificate, its chain and its key.
 #[derive(Clone)]
 pub struct Identity {
@@ -21,12 +23,14 @@ impl Identity {
     /// # Errors
     /// What is wrong, as one clause without a part of the texts.
     pub fn from_pem(certificates: &[u8], secret_key: &[u8]) -> Result<Self, String> {
-        let chain: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(certificates).collect();
+        let (certificates, secret_key) = (decode_pem(certificates), decode_pem(secret_key));
+        let chain: Result<Vec<_>, _> =
+            CertificateDer::pem_slice_iter(certificates.as_bytes()).collect();
         let chain = chain.map_err(|_| "the client certificate can't be read")?;
         if chain.is_empty() {
             return Err("there is no client certificate in PEM form".into());
         }
-        let secret_key = PrivateKeyDer::from_pem_slice(secret_key)
+        let secret_key = PrivateKeyDer::from_pem_slice(secret_key.as_bytes())
             .map_err(|_| "there is no client key in PEM form")?;
         let identity = Self {
             chain,

@@ -95,7 +95,7 @@ async fn token_comes_from_text_file_or_program() {
     let server = only_for("sesame").await;
     let folder = tempfile::tempdir().unwrap();
     let config = folder.path().join("config");
-    fs::write(folder.path().join("token"), "sesame\n").unwrap();
+    fs::write(folder.path().join("token"), "\u{feff}sesame\r\n").unwrap();
     let program = folder.path().join("login");
     let script = "#!/bin/sh\n\
         case \"$KUBERNETES_EXEC_INFO\" in *client.authentication.k8s.io/v1*) ;; *) exit 3;; esac\n\

@@ -45,4 +45,5 @@ mod registry_refusals;
 mod resolver;
 mod sharing;
 mod tailscale;
+mod users_files;
 mod wording;

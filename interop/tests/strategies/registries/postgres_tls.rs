@@ -105,6 +105,17 @@ fn every_sslmode_connects_exactly_when_psql_does() -> Result<()> {
         let fully = connects(&url, &format!("ssl = true\ncacertfile = '{ca}'"));
         assert_eq!(fully.is_ok(), has_the_host, "{name}: {fully:?}");
         assert!(connects(&url, "ssl = true").is_err(), "{name}");
+
+        let marked = db.file("marked.pem");
+        std::fs::write(
+            &marked,
+            format!("\u{feff}{}", std::fs::read_to_string(&ca)?),
+        )?;
+        let url = format!(
+            "{}?sslmode=verify-ca&sslrootcert={marked}",
+            db.address("tls")
+        );
+        connects(&url, "").expect(name);
     }
     Ok(())
 }

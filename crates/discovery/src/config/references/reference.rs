@@ -127,8 +127,8 @@ impl At<'_> {
     }
 }
 
-/// Removes what editors and `docker run --env-file` leave around a value: a byte order mark, white
-/// space and one pair of quotes.
+/// Removes what `$(cat FILE)` and `docker run --env-file` leave around a value: a byte order mark,
+/// white space and one pair of quotes.
 fn clean(text: &str) -> &str {
     let text = text.trim_start_matches('\u{feff}').trim();
     let unquoted = ['"', '\''].into_iter().find_map(|quote| {

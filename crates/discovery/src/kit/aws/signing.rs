@@ -1,7 +1,6 @@
 //! Signature Version 4, as AWS's "Create a signed AWS API request" describes it.
 
-use std::fmt::Write as _;
-
+use data_encoding::HEXLOWER;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use ring::{digest, hmac};
 
@@ -36,13 +35,13 @@ pub(super) fn authorization(keys: &Keys, scope: Scope<'_>, signed: Signed<'_>) -
     let day = time.split('T').next().unwrap_or_default();
     let (request, names) = canonical(signed);
     let place = format!("{day}/{region}/{service}/aws4_request");
-    let hash = hex(digest::digest(&digest::SHA256, request.as_bytes()).as_ref());
+    let hash = HEXLOWER.encode(digest::digest(&digest::SHA256, request.as_bytes()).as_ref());
     let text = format!("AWS4-HMAC-SHA256\n{time}\n{place}\n{hash}");
     let first = format!("AWS4{}", keys.secret.expose());
     let key = [day, region, service, "aws4_request"]
         .iter()
         .fold(hmac::Key::new(hmac::HMAC_SHA256, first.as_bytes()), derive);
-    let signature = hex(hmac::sign(&key, text.as_bytes()).as_ref());
+    let signature = HEXLOWER.encode(hmac::sign(&key, text.as_bytes()).as_ref());
     let id = &keys.id;
     format!(
         "AWS4-HMAC-SHA256 Credential={id}/{place}, SignedHeaders={names}, Signature={signature}"
@@ -81,7 +80,7 @@ fn canonical(signed: Signed<'_>) -> (String, String) {
     for (name, value) in &headers {
         text += &format!("{name}:{value}\n");
     }
-    let body = hex(digest::digest(&digest::SHA256, signed.body).as_ref());
+    let body = HEXLOWER.encode(digest::digest(&digest::SHA256, signed.body).as_ref());
     text += &format!("\n{names}\n{body}");
     (text, names)
 }
@@ -112,13 +111,6 @@ const RESERVED: &AsciiSet = &NON_ALPHANUMERIC
     .remove(b'.')
     .remove(b'_')
     .remove(b'~');
-
-fn hex(bytes: &[u8]) -> String {
-    bytes.iter().fold(String::new(), |mut text, byte| {
-        write!(text, "{byte:02x}").expect("a String takes everything");
-        text
-    })
-}
 
 #[cfg(test)]
 mod tests {

@@ -16,6 +16,7 @@ use crate::http::{self, Client, Reply, Request, Route, TlsName};
 use crate::kit::client;
 use crate::kit::options::{Declaration, options, takes};
 use crate::kit::own_server::{ENCRYPT, ServerOptions, check_secret, identity_in};
+use crate::text::decode_pem;
 use crate::{DiscoverError, short_file};
 
 pub(crate) const BASE_URL: Declaration = takes("an address with http or https, or unix:///PATH");
@@ -338,7 +339,8 @@ fn files_in(folder: &Path) -> std::io::Result<Vec<u8>> {
     for entry in fs::read_dir(folder)? {
         let file = entry?.path();
         if file.is_file() {
-            all.extend_from_slice(&short_file::read(&file, client::MAX_PEM)?.secret_bytes);
+            let pem = short_file::read(&file, client::MAX_PEM)?.secret_bytes;
+            all.extend_from_slice(decode_pem(&pem).as_bytes());
             all.push(b'\n');
         }
     }

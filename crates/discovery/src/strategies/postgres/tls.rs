@@ -1,5 +1,6 @@
 //! libpq's `sslmode`: <https://www.postgresql.org/docs/current/libpq-ssl.html>.
 
+use std::fs;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -12,6 +13,7 @@ use tokio_postgres_rustls::MakeRustlsConnect;
 use super::authorities::Authorities;
 use super::verifier::Verifier;
 use crate::http::{self, TlsError};
+use crate::text::decode_pem;
 
 pub(super) const MODES: &str =
     r#""disable", "allow", "prefer", "require", "verify-ca" or "verify-full""#;
@@ -64,9 +66,12 @@ impl Mode {
 
 /// Reads a file whose size and form [`http::tls_config`] has checked.
 fn authorities(path: &Path) -> Result<Authorities, TlsError> {
-    let all = CertificateDer::pem_file_iter(path).and_then(Iterator::collect);
-    all.map(Authorities::new).map_err(|error| TlsError::CaFile {
+    let fail = |why| TlsError::CaFile {
         path: path.into(),
-        why: error.to_string(),
-    })
+        why,
+    };
+    let pem = fs::read(path).map_err(|error| fail(error.to_string()))?;
+    let all: Result<_, _> = CertificateDer::pem_slice_iter(decode_pem(&pem).as_bytes()).collect();
+    all.map(Authorities::new)
+        .map_err(|error| fail(error.to_string()))
 }
