@@ -86,7 +86,7 @@ impl Answers {
             let peers = (0..nodes).filter(|node| fleet[*node] && listed(*node));
             let peers = peers.map(|node| names.peer(node).clone()).collect();
             let notes = Vec::new();
-            Ok(Answer { peers, notes })
+            Ok(Answer::new(peers, notes))
         };
 
         match self {

@@ -22,7 +22,7 @@ literal! { Peer {
 const _: fn(NodeName) -> Peer = Peer::named;
 
 implements!(Answer: Clone + Debug + Default + Eq + Hash + PartialEq + Send + Sync);
-literal! { Answer { peers: Vec<Peer>, notes: Vec<String> } }
+reads! { Answer { peers: Vec<Peer>, notes: Vec<String> } }
 
 implements!(Unknown: Clone + Debug + Eq + Hash + PartialEq + Send + Sync);
 literal! { Unknown { what: String, cure: String } }

@@ -105,10 +105,7 @@ pub(crate) fn topology(name: &str) -> (Topology, mpsc::Sender<Said>) {
 
 pub(crate) fn answer(nodes: &[&str]) -> Said {
     let peers = nodes.iter().map(|node| Peer::named(name(node))).collect();
-    Ok(Answer {
-        peers,
-        notes: vec![],
-    })
+    Ok(Answer::new(peers, vec![]))
 }
 
 /// Reports what the test sends.

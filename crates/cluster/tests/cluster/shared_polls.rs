@@ -59,10 +59,7 @@ impl Poll for Api {
                 }
             };
             let peers = listed.iter().map(|node| Peer::named(node.parse().unwrap()));
-            Ok(Answer {
-                peers: peers.collect(),
-                notes: vec![],
-            })
+            Ok(Answer::new(peers.collect(), vec![]))
         }
         .boxed()
     }

@@ -148,10 +148,7 @@ impl Hosts {
         };
         // Many lists contain only the other nodes, so our own is added.
         let own = me.filter(|me| !self.0.contains(me));
-        Answer {
-            peers: self.0.iter().chain(own).map(peer).collect(),
-            notes: Vec::new(),
-        }
+        Answer::new(self.0.iter().chain(own).map(peer).collect(), Vec::new())
     }
 }
 

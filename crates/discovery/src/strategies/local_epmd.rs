@@ -94,10 +94,7 @@ impl Local {
         let peers = known
             .iter()
             .filter_map(|known| peer(known, me.host(), Some(&me)));
-        let answer = Answer {
-            peers: peers.collect(),
-            notes: Vec::new(),
-        };
+        let answer = Answer::new(peers.collect(), Vec::new());
         *self.before() = known;
         Ok(answer)
     }

@@ -1,8 +1,9 @@
 //! A linked node has departed when a source listed it, and no source lists it now.
 
+use std::net::IpAddr;
 use std::time::Duration;
 
-use trunkline_reconcile::evidence::{Kind, SourceId, TopologyId};
+use trunkline_reconcile::evidence::{Answer, Kind, Peer, SourceId, TopologyId};
 use trunkline_reconcile::{Config, OnRemoved, TopologyRules};
 
 use crate::world::{Behaviour, World, node};
@@ -180,4 +181,42 @@ fn node_that_has_restarted_since_it_departed_causes_no_distrust() {
     world.dial_in(4);
     after(&mut world, &[1, 2, 3, 4, 5]);
     assert!(is_trusted(&mut world));
+}
+
+/// The stopped nodes after `api` has answered for a minute, which is longer than a removal takes.
+fn stopped_after(world: &mut World, listed: &[u8], stopped: &[u8]) -> Vec<u8> {
+    let address = |i: &u8| IpAddr::from([192, 0, 2, *i]);
+    let peer = |i: &u8| Peer {
+        address: Some(address(i)),
+        ..Peer::named(node(*i))
+    };
+    let answer = Answer {
+        peers: listed.iter().map(peer).collect(),
+        stopped: stopped.iter().map(address).collect(),
+        ..Answer::default()
+    };
+    world.answers.insert(SourceId("api".into()), Ok(answer));
+    world.run(60);
+    let stopped = world.engine.listing(world.at()).stopped;
+    (1..10).filter(|i| stopped.contains(&node(*i))).collect()
+}
+
+#[test]
+fn departed_node_is_stopped_while_its_source_says_so() {
+    let mut world = fleet(Kind::Authoritative, Config::default());
+    assert_eq!(stopped_after(&mut world, &[1, 2, 3, 4, 5], &[]), []);
+    assert_eq!(stopped_after(&mut world, &[1, 2, 3], &[]), []);
+    assert_eq!(stopped_after(&mut world, &[1, 2, 3], &[5]), [5]);
+    assert_eq!(stopped_after(&mut world, &[1, 2, 3], &[]), []);
+}
+
+#[test]
+fn node_that_another_source_or_topology_lists_is_not_stopped() {
+    for topology in ["web", "db"] {
+        let mut world = fleet(Kind::Authoritative, Config::default());
+        world.source(topology, "hosts", Kind::Authoritative);
+        world.list("hosts", [1, 5]);
+        assert_eq!(stopped_after(&mut world, &[1, 2, 3, 4, 5], &[]), []);
+        assert_eq!(stopped_after(&mut world, &[1, 2, 3], &[4, 5]), [4]);
+    }
 }

@@ -268,7 +268,7 @@ fn living_peers_do_not_wait_behind_silent_ones_that_sort_before_them() {
         engine.me_up(Instant::ZERO, &Default::default());
         let peers = (1..=251).map(|i| Peer::named(node(i))).collect();
         let notes = Vec::new();
-        engine.observe(Instant::ZERO, &api, Ok(Answer { peers, notes }));
+        engine.observe(Instant::ZERO, &api, Ok(Answer::new(peers, notes)));
         // Sorted as text, `app@10.0.0.95` to `.99` are the last.
         let mut living: BTreeSet<_> = (95..=99).map(node).collect();
         let mut wave = 0;

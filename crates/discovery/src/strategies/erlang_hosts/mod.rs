@@ -103,10 +103,7 @@ impl Hosts {
         let learned = self.learner.learn_hosts(cx, hosts, wanted).await;
         match learned.unheard {
             Some(error) => Err(error),
-            None => Ok(Answer {
-                peers: learned.peers,
-                notes: learned.notes,
-            }),
+            None => Ok(Answer::new(learned.peers, learned.notes)),
         }
     }
 }
