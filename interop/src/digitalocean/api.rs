@@ -1,5 +1,5 @@
-//! A stand-in for `GET /v2/droplets` that follows the published API, injects faults on demand and
-//! logs requests.
+//! A stand-in for `GET /v2/droplets` and `GET /v2/droplets/{id}` that follows the published API,
+//! injects faults on demand and logs requests.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::net::IpAddr;
@@ -8,7 +8,7 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use anyhow::Result;
 use axum::Router;
-use axum::extract::{ConnectInfo, Query, State};
+use axum::extract::{ConnectInfo, Path, Query, State};
 use axum::http::{HeaderMap, StatusCode, Uri, header};
 use axum::response::{IntoResponse, Response};
 use serde::Deserialize;
@@ -110,6 +110,7 @@ impl Api {
         }));
         let router = Router::new()
             .route("/v2/droplets", axum::routing::get(list))
+            .route("/v2/droplets/{id}", axum::routing::get(one))
             .fallback(|| async { error(StatusCode::NOT_FOUND) })
             .with_state(Arc::clone(&account));
         let acceptor =
@@ -159,7 +160,7 @@ impl Api {
         change(droplet.expect("a Droplet with this id"));
     }
 
-    /// From now on every request has this fault.
+    /// From now on every request for a list has this fault.
     pub fn fault(&self, trouble: Trouble) {
         self.account().faults = vec![Fault {
             page: None,
@@ -218,6 +219,13 @@ impl Api {
     fn account(&self) -> MutexGuard<'_, Account> {
         lock(&self.account)
     }
+}
+
+/// What a request asks for.
+#[derive(Debug)]
+enum Wanted {
+    List(Listing),
+    One(u64),
 }
 
 /// The query of `GET /v2/droplets`. A key that the API does not know is an error here, to catch
@@ -279,29 +287,43 @@ async fn list(
     headers: HeaderMap,
     query: Result<Query<Listing>, axum::extract::rejection::QueryRejection>,
 ) -> Response {
-    let listing = query.ok().map(|Query(listing)| listing);
+    let wanted = query.ok().map(|Query(listing)| Wanted::List(listing));
+    serve(&account, remote.ip(), &uri, &headers, wanted).await
+}
+
+async fn one(
+    State(account): State<Arc<Mutex<Account>>>,
+    ConnectInfo(Remote(remote)): ConnectInfo<Remote>,
+    uri: Uri,
+    headers: HeaderMap,
+    Path(id): Path<u64>,
+) -> Response {
+    serve(&account, remote.ip(), &uri, &headers, Some(Wanted::One(id))).await
+}
+
+async fn serve(
+    account: &Mutex<Account>,
+    from: IpAddr,
+    uri: &Uri,
+    headers: &HeaderMap,
+    wanted: Option<Wanted>,
+) -> Response {
     // One lock covers the request and its answer, so the log lacks a status only if no answer will
     // come.
-    let response = respond(
-        &mut lock(&account),
-        remote.ip(),
-        &uri,
-        &headers,
-        listing.as_ref(),
-    );
+    let response = respond(&mut lock(account), from, uri, headers, wanted.as_ref());
     match response {
         Some(response) => response,
         None => std::future::pending().await,
     }
 }
 
-/// Logs a request and answers it. `listing` is `None` for a malformed query.
+/// Logs a request and answers it. `wanted` is `None` for a malformed query.
 fn respond(
     account: &mut Account,
     from: IpAddr,
     uri: &Uri,
     headers: &HeaderMap,
-    listing: Option<&Listing>,
+    wanted: Option<&Wanted>,
 ) -> Option<Response> {
     let logged = account.requests.len();
     account.used += 1;
@@ -313,8 +335,8 @@ fn respond(
         status: None,
         user_agent: text(headers, header::USER_AGENT),
     });
-    let mut response = match listing {
-        Some(listing) => account.answer(listing, headers)?,
+    let mut response = match wanted {
+        Some(wanted) => account.answer(wanted, headers)?,
         None => error(StatusCode::UNPROCESSABLE_ENTITY),
     };
     let request = &mut account.requests[logged];
@@ -334,7 +356,7 @@ fn respond(
 
 impl Account {
     /// `None`: no answer will come.
-    fn answer(&mut self, listing: &Listing, headers: &HeaderMap) -> Option<Response> {
+    fn answer(&mut self, wanted: &Wanted, headers: &HeaderMap) -> Option<Response> {
         if text(headers, header::AUTHORIZATION) != format!("Bearer {TOKEN}") {
             return Some(error(StatusCode::UNAUTHORIZED));
         }
@@ -344,6 +366,10 @@ impl Account {
         if let Some(wait) = self.burst_wait() {
             return Some(rate_limited(wait));
         }
+        let listing = match wanted {
+            Wanted::List(listing) => listing,
+            Wanted::One(id) => return Some(self.one(*id)),
+        };
         if listing.is_wrong() {
             return Some(error(StatusCode::UNPROCESSABLE_ENTITY));
         }
@@ -370,6 +396,15 @@ impl Account {
             Some(Trouble::RateLimited(wait)) => Some(rate_limited(wait)),
             Some(Trouble::Hang) => None,
         }
+    }
+
+    /// No fault applies to it.
+    fn one(&self, id: u64) -> Response {
+        let Some(droplet) = self.droplets.iter().find(|droplet| droplet.id == id) else {
+            return error(StatusCode::NOT_FOUND);
+        };
+        let body = json!({ "droplet": droplet.json() }).to_string();
+        (StatusCode::OK, [(header::CONTENT_TYPE, JSON)], body).into_response()
     }
 
     /// How long a request over the burst limit has to wait.

@@ -110,6 +110,30 @@ impl Mesh {
         Ok(())
     }
 
+    /// The node on this host makes a table with a copy on each node of Mnesia, and from now on
+    /// counts in it, with ten transactions a second.
+    ///
+    /// # Errors
+    /// When the table can't be made.
+    pub fn count_in_mnesia(&self, n: u8) -> Result<()> {
+        let call = "{atomic, ok} = mnesia:create_table(count, \
+                [{ram_copies, mnesia:system_info(db_nodes)}]), \
+            ok = mnesia:dirty_write({count, key, 0}), \
+            spawn(fun() -> (fun Count(N) -> \
+                mnesia:sync_transaction(fun() -> mnesia:write({count, key, N}) end), \
+                timer:sleep(100), Count(N + 1) end)(1) end)";
+        self.machine(n).eval(call).map(drop)
+    }
+
+    /// How far [`Mesh::count_in_mnesia`] has come, by the copy on this host.
+    ///
+    /// # Errors
+    /// When the node does not answer.
+    pub fn count_of_mnesia(&self, n: u8) -> Result<u64> {
+        let call = "element(3, hd(mnesia:dirty_read(count, key)))";
+        Ok(self.machine(n).eval(call)?.parse()?)
+    }
+
     /// The node on this host seems to run Ra, but its table of clusters can't be read.
     ///
     /// # Errors

@@ -167,9 +167,12 @@ impl Mesh {
     pub(super) fn publish(&mut self) -> Result<()> {
         let droplet = |it: &Machine| {
             let name = format!("{}-{}", tag(it), it.n);
-            Droplet::of(&it.host, &name).tagged(&[tag(it)])
+            let tags = Vec::from_iter(it.listed.then(|| tag(it)));
+            Droplet::of(&it.host, &name).tagged(&tags)
         };
-        self.api.set(self.listed().map(droplet).collect());
+        // An unlisted host has only lost its tag while its node lives. After that it is deleted.
+        let existing = self.machines.values().filter(|it| it.listed || it.lives());
+        self.api.set(existing.map(droplet).collect());
         if let Some(cluster) = self.kubernetes() {
             cluster.set_endpoints(self.listed().map(|it| &it.host))?;
         }

@@ -142,6 +142,15 @@ fn paging_filters_and_auth_match_the_api() {
     assert_eq!(requests[0].uri, "/v2/droplets?per_page=2&tag_name=web");
     assert_eq!(requests[5].status, Some(401));
     assert_eq!(requests[0].from, world.client.private());
+
+    let listed = &one["droplets"][0];
+    let by_id = format!("/v2/droplets/{}", listed["id"]);
+    let body = || serde_json::from_str::<Value>(&world.ask(&by_id, token).2).unwrap();
+    assert_eq!(body()["droplet"], *listed);
+    assert_eq!(world.ask(&by_id, "wrong").0, 401);
+    world.api.destroy(listed["id"].as_u64().unwrap());
+    assert_eq!(world.ask(&by_id, token).0, 404);
+    assert_eq!(body()["id"], "not_found");
     assert_eq!(world.api.violations(), [""; 0]);
 }
 

@@ -75,7 +75,7 @@ fn until_missed(fleet: &Fleet) {
         let asked = fleet.api.requests();
         let mine = asked[from..]
             .iter()
-            .filter(|request| request.from == address);
+            .filter(|request| request.from == address && request.uri.starts_with("/v2/droplets?"));
         (mine.count() > 4).then_some(())
     });
     fleet.says(STILL, &format!("no longer: {}", fleet.member(4).node));

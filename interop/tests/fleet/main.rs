@@ -8,6 +8,7 @@ mod broken_joins;
 mod cpu_quota;
 mod day;
 mod dead_hosts;
+mod deleted_droplet;
 mod digitalocean_stand_in;
 mod droplet_names;
 mod drops;

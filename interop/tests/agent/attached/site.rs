@@ -231,11 +231,7 @@ impl Source for Script {
                 }
                 if let Some(nodes) = &nodes {
                     let peers = nodes.iter().cloned().map(Peer::named).collect();
-                    cx.report(Ok(Answer {
-                        peers,
-                        notes: vec![],
-                    }))
-                    .await;
+                    cx.report(Ok(Answer::new(peers, vec![]))).await;
                 }
             }
         }
