@@ -9,8 +9,8 @@ use alloc::collections::BTreeMap;
 use trunkline_proto::{Instant, NodeName};
 
 use super::{Joiner, Mode};
-use crate::healing::Sharing;
-use crate::healing::times::{BETWEEN_ATTEMPTS, later};
+use crate::healing::times::{BETWEEN_ATTEMPTS, LOOK_BESIDE_MNESIA, later};
+use crate::healing::{Sharing, View};
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Databases {
@@ -91,10 +91,30 @@ impl Joiner {
             self.databases.peers.insert(node, Said { sharing, until });
         }
 
-        let before = self.mode();
-        self.databases.has_met_mnesia |= sharing != Sharing::Ra;
-        if self.mode() != before {
+        if sharing == Sharing::Ra || self.has_met_mnesia() {
+            return;
+        }
+        self.databases.has_met_mnesia = true;
+        self.healing.least_look = LOOK_BESIDE_MNESIA;
+        // Joins that were tested already get the later deadline too.
+        if self.mode() == Mode::Tested {
             self.take_dials_back();
+        }
+    }
+
+    /// A round tests no path to a member that is silent in the `view` of `node`, and takes no
+    /// evidence from one. Beside Mnesia it does, because an overloaded member is silent too. A node
+    /// that is in both meshes has a dead link, and stays out of the one in which it is silent.
+    pub(super) fn count_slow_members(&self, node: &NodeName, view: &mut View) {
+        let healing = &self.healing;
+        let is_in_both = |it: &NodeName| match *node == healing.me {
+            true => self.watch.has_missed(it),
+            false => *it == healing.me || healing.links.contains(it),
+        };
+        if self.has_met_mnesia() {
+            let listed = &healing.listing.listed;
+            view.silent
+                .retain(|it| !listed.contains(it) || is_in_both(it));
         }
     }
 

@@ -84,6 +84,51 @@ fn silent_peer_is_dialled_late_beside_mnesia() {
 }
 
 #[test]
+fn peer_that_waits_for_its_test_gets_the_late_deadline_too() {
+    let mut agent = Agent::new(&[], |_| None);
+    agent.greet(&[1]);
+    agent.tell(Input::Sharing(node(1), Sharing::Mnesia));
+    agent.run(60_000);
+    assert_eq!(agent.dials(1), [15_000]);
+}
+
+#[test]
+fn path_to_a_member_that_is_too_slow_for_a_look_is_tested() {
+    let mut agent = Agent::new(&[], |job| {
+        let mut outcome = beside_mnesia(3)(job)?;
+        if let Outcome::Looked(Ok(Some(view))) = &mut outcome {
+            view.silent = &view.mesh.nodes & &nodes(&[3]);
+        }
+        Some(outcome)
+    });
+    agent.greet(&[1, 2]);
+    agent.run(60_000);
+    assert_eq!(agent.joiner.broken(), [Path::new(node(5), node(3))].into());
+    assert!((1..=2).all(|peer| agent.dials(peer).is_empty()));
+}
+
+#[test]
+fn evidence_lasts_while_our_own_node_takes_two_seconds_for_a_look() {
+    let own = || Job::Ask(Ask::Look { node: node(5) });
+    let mut agent = Agent::new(&[], beside_mnesia(3));
+    agent.greet(&[1, 2]);
+    agent.run(1000);
+    agent.answer = Box::new(move |job| beside_mnesia(3)(job).filter(|_| *job != own()));
+    while agent.millis < 60_000 {
+        agent.run(100);
+        for (at, output) in agent.outputs.clone() {
+            if let Output::Start(number, job) = output
+                && job == own()
+                && (2000..2100).contains(&(agent.millis - at))
+            {
+                agent.tell(Input::Done(number, look(&job, &[]).unwrap()));
+            }
+        }
+    }
+    assert!((1..=2).all(|peer| agent.dials(peer).is_empty()));
+}
+
+#[test]
 fn boot_waits_for_each_member_until_it_is_linked_or_gone() {
     let mut agent = Agent::new(&[], beside_mnesia(3));
     agent.greet(&[1, 2]);
