@@ -1,5 +1,4 @@
-//! Checks invariant B of ADR 14 whenever the watch ends a link. No node here has a database, so
-//! that guard isn't checked.
+//! Checks invariant B of ADR 14 whenever the watch ends a link.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -136,8 +135,14 @@ impl Shared {
         let is_old = |it: &usize| self.truth.link_changed(node, *it) < Some(step.began);
         let stays = |it: &usize| !dead.contains(it) && is_old(it);
         let staying = Vec::from_iter(self.otp.links(node).filter(stays));
+        let mut members = self.running_members();
+        let is_beside_database = members.any(|it| self.otp.is_linked(node, it));
 
         let guards = [
+            (
+                is_beside_database && !self.has_stopped(peer),
+                "a database is shared, and that machine has not stopped",
+            ),
             (departures.keeps, "it should keep unlisted nodes"),
             (!departures.knows(peer), "no source has listed that node"),
             (

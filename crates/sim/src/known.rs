@@ -16,6 +16,9 @@ pub const KNOWN: &[Known] = &[
         reason: "A node leaves with its side just after its own tick has ended its links to the \
                  others. It loses only links to nodes that leave anyway.",
     },
+    untested_newcomer(943),
+    untested_newcomer(1803),
+    untested_newcomer(1941),
     Known {
         subject: Subject::Row(Trouble::Laptop, Source::Samples),
         rules: &[Rule::Auto],
@@ -25,6 +28,17 @@ pub const KNOWN: &[Known] = &[
                  agents. Agents have 2 % more nodedowns.",
     },
 ];
+
+const fn untested_newcomer(seed: u64) -> Known {
+    Known {
+        subject: Subject::Database(seed),
+        rules: &[Rule::Auto],
+        miss: "starts Mnesia without a link",
+        ceiling: None,
+        reason: "One newcomer dials another just before either has heard of Mnesia. That link takes \
+                 the one with a broken path into the mesh without a test.",
+    }
+}
 
 /// A miss that is accepted.
 #[derive(Clone, Copy, Debug)]
@@ -59,6 +73,8 @@ pub enum Subject {
     Seed(u64),
     /// The outage with this seed.
     Outage(u64),
+    /// The fleet with a database that has this seed.
+    Database(u64),
     /// The case with this seed.
     Case(u64),
     /// A row of the yardstick, summed over all its cases in a whole run.

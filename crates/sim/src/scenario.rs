@@ -244,7 +244,7 @@ impl Generator {
     }
 
     /// At least one node, and not all.
-    fn some(&mut self, nodes: usize) -> Vec<usize> {
+    pub(crate) fn some(&mut self, nodes: usize) -> Vec<usize> {
         let size = self.from(1, nodes - 1);
         let mut all: Vec<_> = (0..nodes).collect();
         (0..size)

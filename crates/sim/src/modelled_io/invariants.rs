@@ -13,6 +13,9 @@ use crate::world::Rule;
 /// The deadlines of a dial, without and with a test of the agent.
 const DEADLINES: [Duration; 2] = [Duration::from_millis(2001), Duration::from_millis(5001)];
 
+/// Beside Mnesia this replaces both.
+const BESIDE_MNESIA: Duration = Duration::from_millis(15_001);
+
 /// A test that still runs at the second deadline has this much longer.
 const RETEST: Duration = Duration::from_secs(2);
 
@@ -37,6 +40,8 @@ pub(super) struct Waits {
     greeted: BTreeMap<NodeName, Instant>,
     /// When the queue last was empty, or began a dial.
     moved: Instant,
+    /// When the agent met Mnesia. The deadlines began again then.
+    met_mnesia: Option<Instant>,
 }
 
 impl Waits {
@@ -63,6 +68,13 @@ impl JoinTask {
         }
     }
 
+    /// Call it after each input, in a cluster with a database.
+    pub(super) fn watch_mode(&mut self, now: Instant) {
+        if self.joiner.has_met_mnesia() {
+            self.waits.met_mnesia.get_or_insert(now);
+        }
+    }
+
     /// Checks a peer that waits, and plans the next check.
     pub(super) fn check_dial(&self, peer: NodeName, greeted: Instant, shared: &mut Shared) {
         if self.waits.greeted.get(&peer) != Some(&greeted) {
@@ -82,13 +94,22 @@ impl JoinTask {
         }
     }
 
-    /// A dial is withheld only on evidence, and with `"auto"` evidence keeps one peer out at most.
+    /// A dial is withheld only on evidence, and with `"auto"` evidence keeps one peer out at most,
+    /// except beside Mnesia.
     fn check_withheld(
         &self,
         peer: &NodeName,
         greeted: Instant,
         shared: &Shared,
     ) -> Result<Duration, String> {
+        let due = self
+            .waits
+            .met_mnesia
+            .map(|met| greeted.max(met) + BESIDE_MNESIA);
+        if let Some(due) = due.filter(|due| shared.now < *due) {
+            return Ok(due.saturating_since(shared.now));
+        }
+
         let left = |greeted: Instant| {
             let deadline = greeted + DEADLINES[1];
             match self.waits.tested + Duration::from_millis(1) >= deadline {
@@ -120,7 +141,7 @@ impl JoinTask {
         let has_links = otp.responds(node) && otp.links(node).any(is_good);
 
         match out.count() {
-            out @ 2.. if shared.rule == Rule::Auto && has_links => {
+            out @ 2.. if shared.rule == Rule::Auto && due.is_none() && has_links => {
                 Err(format!("keeps {out} peers out"))
             }
             _ => Ok(DEADLINES[0]),

@@ -148,6 +148,9 @@ fn look(node: usize, name: &NodeName, age: Duration, shared: &mut Shared) -> Pro
         view.mesh.broken.extend(found.iter().cloned());
         view.refused.extend(refused.clone());
     }
+    if shared.mnesia.exists() && peer != node {
+        view.sharing = shared.ask_sharing(node, peer);
+    }
 
     let took = QUICK + 2 * shared.load[peer] + SILENCE * u32::from(!view.silent.is_empty());
     Progress::Done(took, Outcome::Looked(Ok(Some(view))))

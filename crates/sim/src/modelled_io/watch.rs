@@ -1,8 +1,6 @@
 //! What the jobs of `crates/cluster/src/joining/watch.rs` do on nodes, and how long they take.
-//!
-//! No node has a database.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use trunkline_proto::{Instant, NodeName};
@@ -20,13 +18,16 @@ const TRY: Duration = Duration::from_millis(250);
 
 pub(super) fn databases(node: usize, others: &[NodeName], shared: &Shared) -> (Duration, Outcome) {
     let otp = &shared.otp;
-    let mut others = others.iter().filter_map(|it| shared.number_of(it));
+    let others = others.iter().filter_map(|it| shared.number_of(it));
     let farthest = others.clone().map(|it| otp.round_trip(node, it)).max();
-    let took = match otp.responds(node) && others.all(|it| otp.calls(node, it)) {
+    let took = match otp.responds(node) && others.clone().all(|it| otp.calls(node, it)) {
         true => QUICK + shared.load[node] + farthest.unwrap_or_default(),
         false => DATABASES_LIMIT,
     };
-    let members = otp.responds(node).then(BTreeSet::new);
+    let answering = others.filter(|it| otp.calls(node, *it)).chain([node]);
+    let members = answering.flat_map(|it| shared.members_at(it));
+    let members = members.map(|it| shared.names.of(it).clone());
+    let members = otp.responds(node).then(|| members.collect());
     (took, Outcome::Reached(members))
 }
 
