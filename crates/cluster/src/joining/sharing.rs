@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use trunkline_etf::Term;
-use trunkline_node::Node;
+use trunkline_node::{Node, RpcError};
 use trunkline_proto::NodeName;
 use trunkline_reconcile::healing::Sharing;
 
@@ -32,8 +32,7 @@ const SURVEYED: usize = 8;
 /// Mnesia may join at any time.
 const PAUSES: [u64; 6] = [1, 1, 2, 4, 8, 20];
 
-/// What one node has said. A node that is silent, or lacks a function, has said nothing.
-#[derive(Default)]
+/// What one node has said. A node that lacks a function knows of no database.
 struct Said {
     db_nodes: BTreeSet<NodeName>,
     is_beside: bool,
@@ -41,12 +40,16 @@ struct Said {
 
 impl Said {
     /// Takes one round trip. Each call is a lookup in a table, so it goes ahead of the run queue.
-    async fn read(route: Route<'_>) -> Self {
+    /// `None` if the node is silent, which must not replace what it has said before.
+    async fn read(route: Route<'_>) -> Option<Self> {
         let route = route.urgent();
         let stored = |key| route.call("persistent_term", "get", vec![Term::atom(key), Term::nil()]);
         let keys = DB_NODES.parse().expect("the keys are a term");
         let running = route.call("ets", "select", vec![Term::atom("mnesia_gvar"), keys]);
         let (running, schema, beside) = tokio::join!(running, stored(SCHEMA), stored(BESIDE));
+        if matches!(running, Err(RpcError::Timeout | RpcError::Disconnected)) {
+            return None;
+        }
 
         let running = running.unwrap_or_default();
         let db_nodes = match running.as_list().unwrap_or_default() {
@@ -54,10 +57,10 @@ impl Said {
             lists => lists.iter().flat_map(node_names).collect(),
         };
         let is_beside = beside.is_ok_and(|it| it.is_atom("true"));
-        Self {
+        Some(Self {
             db_nodes,
             is_beside,
-        }
+        })
     }
 
     fn sharing(&self) -> Sharing {
@@ -78,13 +81,13 @@ pub(super) async fn ask(
 ) -> BTreeMap<NodeName, Sharing> {
     let ours = async {
         let own = own?;
-        let said = Said::read(Route::new(&own.node, &own.name, limit)).await;
+        let said = Said::read(Route::new(&own.node, &own.name, limit)).await?;
         // Our own mark only repeats what the joiner knows.
         (said.sharing() == Sharing::Mnesia).then_some((own.name.clone(), said.db_nodes))
     };
     let (ours, theirs) = tokio::join!(ours, Said::read(Route::new(caller, peer, limit)));
 
-    let mut all = BTreeMap::from([(peer.clone(), theirs.sharing())]);
+    let mut all = BTreeMap::from_iter(theirs.map(|it| (peer.clone(), it.sharing())));
     if let Some((own, db_nodes)) = ours {
         // A member that boots may not have read its own schema yet.
         let member = db_nodes.contains(peer).then(|| peer.clone());
@@ -139,7 +142,7 @@ impl Steps {
         let ask = async |peer: NodeName| {
             let route = Route::new(&beam.node, me, ANSWER_LIMIT).to(&peer);
             let (said, ra) = tokio::join!(Said::read(route), databases::ra_members(&beam, &peer));
-            match said.sharing() {
+            match said?.sharing() {
                 Sharing::Mnesia => Some((peer, Sharing::Mnesia)),
                 _ => (!ra.ok()?.is_empty()).then_some((peer, Sharing::Ra)),
             }
@@ -152,6 +155,15 @@ impl Steps {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[tokio::test]
+    async fn peer_that_gives_no_answer_has_said_nothing() {
+        let cookie = trunkline_proto::Cookie::new(b"c".to_vec()).unwrap();
+        let caller = Node::builder("a@127.0.0.1".parse().unwrap()).cookie(cookie);
+        let caller = caller.auto_connect(false).start().await.unwrap();
+        let peer = "b@127.0.0.1".parse().unwrap();
+        assert_eq!(ask(None, &caller, &peer, ANSWER_LIMIT).await, [].into());
+    }
 
     #[test]
     fn surveys_take_all_links_in_turn() {
