@@ -26,6 +26,7 @@ pub mod kubernetes;
 pub mod member;
 pub mod members;
 pub mod memory;
+pub mod mnesia;
 pub mod netns;
 pub mod otp;
 pub mod podman;

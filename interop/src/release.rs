@@ -47,14 +47,18 @@ pub enum Event {
 impl Release {
     /// Puts a copy on `host`, whose `env.sh` is this text.
     pub fn install(host: &Host, env_sh: &str) -> Result<Self> {
-        let root = host.dir().join("app");
-        copy(&build()?, &root)?;
-        let release = Self {
-            host: host.clone(),
-            root,
-        };
+        let release = Self::install_other(host, &build()?)?;
         release.set_env_sh(env_sh)?;
         Ok(release)
+    }
+
+    /// Puts a copy of the release in `built` on `host`. For [`Release::eval`] it needs the same
+    /// console.
+    pub fn install_other(host: &Host, built: &Path) -> Result<Self> {
+        let root = host.dir().join("app");
+        copy(built, &root)?;
+        let host = host.clone();
+        Ok(Self { host, root })
     }
 
     /// Replaces `env.sh`.

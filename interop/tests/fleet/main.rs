@@ -27,6 +27,7 @@ mod ipv6;
 mod lab;
 mod leaves;
 mod lost_names;
+mod mnesia;
 mod new_cookie;
 mod one_cause;
 mod other_vpc;
