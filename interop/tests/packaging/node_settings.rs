@@ -144,12 +144,13 @@ fn wildcard_in_the_nodes_domain_is_not_listed_while_the_querys_zone_fails() -> R
     let said = until_shown("SERVFAIL");
     assert!(said.contains("1 of 1 peers connected"), "{said}");
 
-    // A node that restarts meanwhile finds only the wildcard, so its peer must dial it.
+    // A node that restarts meanwhile has no list, so its peer must dial it.
     nodes[1].signal(Signal::TERM);
     nodes[1].wait(PATIENCE);
     until_shown("1 more away as planned");
     let other = &site.hosts[1];
     nodes[1] = other.start(with_domain(&site, other)?, "app.log")?;
+    assert!(line(&nodes[1], "SERVFAIL").contains("app.internal"));
     until_shown("1 of 1 peers connected");
 
     // A name that is gone is still completed.
