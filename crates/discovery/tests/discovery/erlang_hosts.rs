@@ -77,6 +77,23 @@ async fn the_file_is_read_again_however_it_changes() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn entry_that_is_no_host_is_a_warning_and_the_others_are_listed() {
+    hosts().list("10.0.0.2", &["app"]);
+    let file = tempfile::NamedTempFile::new().unwrap();
+    for (more, which) in [("", "an entry"), ("'a b'.", "2 entries, the first")] {
+        std::fs::write(&file, format!("{{a, b}}.\n'10.0.0.2'.\n{more}")).unwrap();
+        let report = run(file.path()).next().await;
+        assert_eq!(names(&report), ["app@10.0.0.2"]);
+        let note = format!(
+            "skipping {which} in {}: line 1, column 1: {{a,b}} is neither an atom nor a string · \
+             write one host on a line: 'host.example.org'.",
+            file.path().display()
+        );
+        assert_eq!(report.answer.unwrap().notes, [note]);
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn error_while_no_host_has_ever_answered() {
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("hosts");

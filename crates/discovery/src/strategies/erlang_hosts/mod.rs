@@ -19,7 +19,7 @@ use crate::kit::registry;
 use crate::polling::Polling;
 use crate::port_mapper::Learner;
 use crate::source::{Poll, PollCx};
-use file::Places;
+use file::{Listed, Places};
 
 pub(super) const STRATEGY: Strategy = Strategy {
     name: "erlang_hosts",
@@ -95,12 +95,13 @@ impl Hosts {
         let places = self.places.clone();
         // The file may be on a network file system.
         let read = tokio::task::spawn_blocking(move || places.read()).await;
-        let hosts = read.map_err(|why| DiscoverError::NotReady {
+        let Listed { hosts, note } = read.map_err(|why| DiscoverError::NotReady {
             what: format!("reading the file has failed: {why}"),
             cure: "retrying".into(),
         })??;
         let wanted = |alive: &str| self.name_match.takes(alive);
-        let learned = self.learner.learn_hosts(cx, hosts, wanted).await;
+        let mut learned = self.learner.learn_hosts(cx, hosts, wanted).await;
+        learned.notes.extend(note);
         match learned.unheard {
             Some(error) => Err(error),
             None => Ok(Answer {
