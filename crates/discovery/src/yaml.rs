@@ -13,8 +13,20 @@ enum Open {
 }
 
 /// The first document of `text`. An error has the line, but no part of the text, which may be
-/// secret.
+/// secret. Numbers stay texts: a token may consist of digits.
 pub(crate) fn read(text: &str) -> Result<Value, String> {
+    document(text, scalar)
+}
+
+/// The same with numbers, for a part that is passed on as JSON.
+pub(crate) fn read_with_numbers(text: &str) -> Result<Value, String> {
+    document(text, |text, style| match text.parse() {
+        Ok(number) if style == ScalarStyle::Plain => Value::Number(number),
+        _ => scalar(text, style),
+    })
+}
+
+fn document(text: &str, value_of: fn(&str, ScalarStyle) -> Value) -> Result<Value, String> {
     let mut open: Vec<Open> = Vec::new();
     for event in Parser::new_from_str(text) {
         let (event, span) =
@@ -37,7 +49,11 @@ pub(crate) fn read(text: &str) -> Result<Value, String> {
                 Some(Open::Map(map, _)) => Value::Object(map),
                 None => continue,
             },
-            Event::Scalar(text, style, ..) => scalar(&text, style),
+            Event::Scalar(text, style, ..) => match open.last() {
+                // A key is never a number.
+                Some(Open::Map(_, None)) => scalar(&text, style),
+                _ => value_of(&text, style),
+            },
             // A few of them can stand for gigabytes.
             Event::Alias(_) => return Err(wrong("aliases (*name) are not supported here")),
             _ => continue,
@@ -58,7 +74,6 @@ pub(crate) fn read(text: &str) -> Result<Value, String> {
     Ok(Value::Null)
 }
 
-/// Numbers stay texts: a token may consist of digits.
 fn scalar(text: &str, style: ScalarStyle) -> Value {
     match text {
         "" | "~" | "null" if style == ScalarStyle::Plain => Value::Null,

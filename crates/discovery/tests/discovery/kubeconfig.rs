@@ -11,6 +11,7 @@ use crate::support::tls::signed;
 use crate::support::{cx, line, start, start_with};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use serde_json::{Value, json};
 use trunkline_discovery::Report;
 use trunkline_discovery::config::BuildCx;
 
@@ -125,6 +126,46 @@ async fn token_comes_from_text_file_or_program() {
         said.starts_with("sh: it ended with exit status: 1 · ") && !said.contains("hush"),
         "{said}"
     );
+}
+
+/// `ExecCredential` in "Client Authentication (v1)" of the reference of Kubernetes.
+#[tokio::test]
+async fn program_is_told_the_cluster_only_if_it_asks() {
+    let signed = signed();
+    let files = signed.files();
+    let (config, told) = (files.path().join("config"), files.path().join("told"));
+    let all = "certificate-authority: ca.pem, tls-server-name: api.test, disable-compression: true, \
+               proxy-url: 'http://127.0.0.1:1', extensions: [{name: other, extension: 1}, \
+               {name: client.authentication.k8s.io/exec, extension: {port: 8443, id: '7', 1: on-1}}]";
+    let server = "https://127.0.0.1:1";
+    let bare = json!({"server": server, "config": null});
+    let whole = json!({
+        "server": server,
+        "tls-server-name": "api.test",
+        "certificate-authority-data": STANDARD.encode(&signed.ca),
+        "proxy-url": "http://127.0.0.1:1",
+        "disable-compression": true,
+        "config": {"port": 8443, "id": "7", "1": "on-1"},
+    });
+
+    for (more, asks, cluster) in [
+        (all, true, Some(whole)),
+        ("proxy-url: ''", true, Some(bare)),
+        (all, false, None),
+    ] {
+        // It gives no credentials, so the server is never asked.
+        let user = format!(
+            "exec: {{apiVersion: v1, provideClusterInfo: {asks}, command: sh, \
+             args: [-c, 'printenv KUBERNETES_EXEC_INFO > \"$0\"', '{}']}}",
+            told.display()
+        );
+        write(&config, &format!("server: '{server}', {more}"), &user);
+        let said = line(&start(&options(&config), Some(ME)).next().await);
+        assert!(said.contains("printed no ExecCredential"), "{said}");
+
+        let info: Value = serde_json::from_slice(&fs::read(&told).unwrap()).unwrap();
+        assert_eq!(info["spec"].get("cluster"), cluster.as_ref());
+    }
 }
 
 #[tokio::test]
