@@ -298,7 +298,14 @@ fn refusal(
         Some("NOAUTH" | "WRONGPASS") => "check user and password in redis",
         Some("NOPERM") => "give the user the commands time, select and @sortedset on key",
         Some("WRONGTYPE") => "choose another key: something else has this one",
-        Some("READONLY") => "name the server that takes writes, not a replica",
+        Some("READONLY" | "MASTERDOWN") => "name the server that takes writes, not a replica",
+        Some("OOM") => "its memory is full: delete keys, or raise maxmemory",
+        Some("MISCONF") => {
+            "it can't save to its disk, and takes no writes until it can; see its log"
+        }
+        Some("NOREPLICAS") => "repair its replicas, or lower min-replicas-to-write",
+        Some("LOADING") => "retrying until it has loaded its data",
+        Some("BUSY") => "retrying until its script ends; SCRIPT KILL stops that script",
         Some("MOVED" | "ASK" | "CLUSTERDOWN") => "retrying; see CLUSTER INFO on that server",
         _ => "check that the address is that of a Redis server, and look at its log",
     };

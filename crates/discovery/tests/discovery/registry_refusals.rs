@@ -137,3 +137,21 @@ async fn redis_follows_one_moved() {
     let names_second = said.contains(&format!("Redis at 127.0.0.1:{}", second.port));
     assert!(names_second && said.contains("CLUSTER INFO"), "{said}");
 }
+
+/// The codes are those of `createSharedObjects` in `src/server.c` of Redis.
+#[tokio::test]
+async fn redis_that_takes_no_writes_gets_the_fix_for_its_reason() {
+    for (error, cure) in [
+        ("OOM command not allowed", "its memory is full"),
+        ("MISCONF unable to persist", "its disk"),
+        ("NOREPLICAS not enough", "min-replicas-to-write"),
+        ("LOADING the dataset", "loaded its data"),
+        ("BUSY running a script", "SCRIPT KILL"),
+        ("MASTERDOWN link is down", "not a replica"),
+    ] {
+        let server = RedisServer::start(Redis::RefusesWrites(error)).await;
+        let mut running = start_announcing(&redis(&server), "app@10.0.0.1", &cx());
+        let said = line(&running.next().await);
+        assert!(said.contains(cure), "{said}");
+    }
+}

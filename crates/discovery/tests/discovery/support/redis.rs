@@ -19,6 +19,8 @@ pub enum Redis {
     Refuses,
     /// Answers every command with this error.
     Fails(String),
+    /// Answers `ZADD` with this code and text.
+    RefusesWrites(&'static str),
     /// Accepts connections and is silent.
     Hangs,
 }
@@ -73,6 +75,7 @@ async fn talk(
             (Redis::Hangs, _) => std::future::pending().await,
             (Redis::Refuses, _) => "-WRONGPASS invalid username-password pair\r\n".into(),
             (Redis::Fails(error), _) => format!("-ERR {error}\r\n"),
+            (Redis::RefusesWrites(error), "ZADD") => format!("-{error}\r\n"),
             (_, "AUTH") => "+OK\r\n".into(),
             (_, "TIME") => list(&["1700000000", "5"]),
             (Redis::Moved(to), _) => format!("-MOVED 3999 {to}\r\n"),
