@@ -4,6 +4,7 @@
 mod api;
 mod refusal;
 
+use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
@@ -164,49 +165,63 @@ struct Etcd {
     warns_of_library: AtomicBool,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Debug)]
 struct Lease {
     id: String,
     node: NodeName,
+    /// Whether we have written the node's key under this lease.
+    is_used: bool,
 }
 
 impl Etcd {
-    /// Renews the lease for this node, or gets a new one.
-    async fn lease(&self, node: &NodeName) -> Result<String, DiscoverError> {
-        let mut lease = self.lease.lock().await;
-        if let Some(Lease { id, node: last }) = lease.as_ref() {
-            if last != node {
-                self.api.revoke(id).await?;
-            } else if self.api.keep_alive(id).await? {
-                return Ok(id.clone());
+    /// Renews the lease in `own` for this node, or gets a new one.
+    async fn renew<'a>(
+        &self,
+        own: &'a mut Option<Lease>,
+        node: &NodeName,
+    ) -> Result<&'a mut Lease, DiscoverError> {
+        if let Some(lease) = own {
+            if lease.node != *node {
+                self.api.revoke(&lease.id).await?;
+                *own = None;
+            } else if !self.api.keep_alive(&lease.id).await? {
+                *own = None;
             }
-            *lease = None;
         }
-        let id = self.api.grant(self.ttl).await?;
-        *lease = Some(Lease {
-            id: id.clone(),
-            node: node.clone(),
-        });
-        Ok(id)
+        match own {
+            Some(lease) => Ok(lease),
+            None => Ok(own.insert(Lease {
+                id: self.api.grant(self.ttl).await?,
+                node: node.clone(),
+                is_used: false,
+            })),
+        }
+    }
+
+    /// All keys, after that of `node` has been renewed or written.
+    async fn register(&self, node: &NodeName) -> Result<BTreeSet<String>, DiscoverError> {
+        let mut own = self.lease.lock().await;
+        let lease = self.renew(&mut own, node).await?;
+        let key = format!("{}{node}", self.prefix);
+        let keys = self.api.list(&self.prefix).await?;
+        // A new lease takes the key over from an agent that was killed. After that only a missing
+        // key is written: each write wakes all agents, and two with one name would never stop.
+        if lease.is_used && keys.contains(&key) {
+            return Ok(keys);
+        }
+        self.api.put(&key, &lease.id).await?;
+        lease.is_used = true;
+        self.api.list(&self.prefix).await
     }
 
     async fn look(&self, cx: &PollCx) -> Result<Answer, DiscoverError> {
         let me = cx.me_to_register().map(NodeName::canonical);
-        let own = match &me {
-            Some(node) => Some((self.lease(node).await?, format!("{}{node}", self.prefix))),
-            None => None,
+        let keys = match &me {
+            Some(node) => self.register(node).await?,
+            None => self.api.list(&self.prefix).await?,
         };
-        let mut entries = self.api.list(&self.prefix).await?;
-        if let Some((lease, key)) = own {
-            // Missing at first, after it was deleted by hand, or bound to the lease of an agent
-            // that was killed.
-            if entries.get(&key) != Some(&lease) {
-                self.api.put(&key, &lease).await?;
-                entries = self.api.list(&self.prefix).await?;
-            }
-        }
 
-        let names = entries.keys().map(|key| &key[self.prefix.len()..]);
+        let names = keys.iter().map(|key| &key[self.prefix.len()..]);
         let mut answer = registry::nodes(names, cx.me());
         if answer.peers.iter().any(|peer| !peer.is_self) {
             self.warns_of_library.store(false, Ordering::Relaxed);
