@@ -51,15 +51,14 @@ impl Listing {
     }
 
     /// Whether the list has changed, after at most [`WAIT`].
-    async fn blocking_query(&self, api: &Api) -> bool {
+    async fn blocking_query(&self, api: &Api) -> Result<bool, DiscoverError> {
         let last = self.index.load(Ordering::Relaxed);
         let mut url = self.url.clone();
         url.query_pairs_mut()
             .append_pair("index", &last.to_string())
             .append_pair("wait", &format!("{}s", WAIT.as_secs()));
         let request = Request::new(Method::GET, url).timeout(long_poll::LONGEST);
-        let reply = api.send(request).await;
-        reply.is_ok_and(|reply| reply.status == 200 && index(&reply, api) != last)
+        Ok(index(&api.call(request).await?, api) != last)
     }
 }
 
