@@ -149,7 +149,7 @@ fn wildcard_in_the_nodes_domain_is_not_listed_while_the_querys_zone_fails() -> R
     nodes[1].wait(PATIENCE);
     until_shown("1 more away as planned");
     let other = &site.hosts[1];
-    nodes[1] = other.start(with_domain(&site, other)?, "app.log")?;
+    nodes[1] = other.start(with_domain(&site, other)?, "restarted.log")?;
     assert!(line(&nodes[1], "SERVFAIL").contains("app.internal"));
     until_shown("1 of 1 peers connected");
 
