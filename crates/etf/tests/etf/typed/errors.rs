@@ -1,5 +1,7 @@
 //! Terms that don't fit, and limits.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Deserializer, Serialize, de::DeserializeOwned};
 use trunkline_etf::{Atom, Limits, Pid, RawTerm, Term, from_raw, from_term, term, to_term};
 
@@ -107,4 +109,45 @@ fn damaged_bytes_and_limits_are_refused_as_by_walk() {
             check(&bytes, limits);
         }
     }
+}
+
+#[test]
+fn key_that_comes_as_an_atom_and_as_a_binary_loses_no_value() {
+    #[derive(Deserialize, PartialEq, Eq, PartialOrd, Ord)]
+    #[serde(rename_all = "snake_case")]
+    enum Key {
+        Width,
+    }
+
+    #[derive(Deserialize)]
+    struct Flat {
+        #[serde(flatten)]
+        _rest: BTreeMap<String, u8>,
+    }
+
+    #[derive(Deserialize)]
+    #[serde(untagged)]
+    enum Untagged {
+        Map(#[expect(dead_code, reason = "only its error matters")] BTreeMap<String, u8>),
+    }
+
+    let twins = r#"#{width => 7, <<"width">> => 1}"#;
+    let error = "a key is there twice, as an atom and as a binary";
+    fails::<BTreeMap<String, u8>>(twins, error);
+    fails::<BTreeMap<Key, u8>>(twins, error);
+    fails::<Flat>(twins, error);
+    fails::<Untagged>(twins, error);
+    fails::<Size>(twins, "duplicate field `width`");
+
+    assert_eq!(read::<BTreeMap<Term, u8>>(twins).unwrap().len(), 2);
+    let mixed = r#"#{width => 7, <<"height">> => 1}"#;
+    assert_eq!(read::<BTreeMap<String, u8>>(mixed).unwrap().len(), 2);
+}
+
+#[test]
+fn number_above_f32_is_no_infinity() {
+    for number in ["1.0e300", "-3.5e38", &"9".repeat(40)] {
+        fails::<f32>(number, "the number does not fit in f32");
+    }
+    assert_eq!(read("3.4028235e38"), Ok(f32::MAX));
 }
