@@ -31,7 +31,7 @@ pub(crate) fn usage() -> String {
 usage: trunkline-bench [FIGURE…] [OPTION…]
   FIGURE           {}; default: all
   --peer LIST      which pairs, with commas; default: all. {}
-  --flavour LIST   multi, current: tokio's runtime; own: multi with own_thread; default: all
+  --flavour LIST   multi, current: tokio's runtime; default: all
   --rounds N       how often each pair has its turn; default: 5
   --quick          3 rounds of shorter runs
   --count N        messages per sender in each run; default: as many as fill a quarter of a second
@@ -120,7 +120,7 @@ mod tests {
             .unwrap();
         assert_eq!(options.figures, [Figure::OneWay, Figure::PingPong]);
         let names: Vec<_> = options.pairs.iter().map(Pair::name).collect();
-        assert_eq!(names, ["rust multi", "rust current", "rust own", "otp"]);
+        assert_eq!(names, ["rust multi", "rust current", "otp"]);
         assert_eq!(options.rounds, 3);
         let one = parsed("all --peer rust --flavour current")
             .unwrap()

@@ -7,20 +7,18 @@ use crate::figure::{Figure, Kind};
 /// Tokio's kinds of runtime.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Flavour {
+    /// Our node has its own thread beside this one.
     Multi,
     Current,
-    /// The multi-thread one, and our node has `own_thread`.
-    Own,
 }
 
 impl Flavour {
-    pub(crate) const ALL: &[Self] = &[Self::Multi, Self::Current, Self::Own];
+    pub(crate) const ALL: &[Self] = &[Self::Multi, Self::Current];
 
     pub(crate) const fn name(self) -> &'static str {
         match self {
             Self::Multi => "multi",
             Self::Current => "current",
-            Self::Own => "own",
         }
     }
 
@@ -28,8 +26,7 @@ impl Flavour {
         match text {
             "multi" => Ok(Self::Multi),
             "current" => Ok(Self::Current),
-            "own" => Ok(Self::Own),
-            _ => bail!("there is no flavour {text:?}: multi, current, own"),
+            _ => bail!("there is no flavour {text:?}: multi, current"),
         }
     }
 }
@@ -144,12 +141,8 @@ impl Pair {
             flavour,
             tls: name.ends_with("-tls"),
         };
-        let are_ours = sender == Peer::Rust && receiver == Peer::Rust;
-        let flavours = flavours
-            .iter()
-            .filter(|it| are_ours || **it != Flavour::Own);
         Ok(match sender.has_flavour() || receiver.has_flavour() {
-            true => flavours.map(|f| pair(Some(*f))).collect(),
+            true => flavours.iter().map(|f| pair(Some(*f))).collect(),
             false => vec![pair(None)],
         })
     }

@@ -62,7 +62,7 @@ const EXCERPTS: [Excerpt; 2] = [
     Excerpt {
         section: "wire",
         titles: "Median | better | Trunkline | OTP",
-        columns: &[0, 1, 2, 5],
+        columns: &[0, 1, 2, 4],
         rows: &["Small messages,", "Round trip,", "Calls of a `gen_server`"],
     },
 ];

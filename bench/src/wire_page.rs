@@ -11,8 +11,7 @@ pub(crate) fn tables(report: &Report) -> (String, String) {
     let plain = all().filter_map(|table| beside_otp(table, "", ""));
     let tls = all().filter_map(|table| beside_otp(table, "-tls", " over TLS 1.3"));
     let otp = markdown(
-        "Trunkline and OTP | better | multi-thread | current-thread | own thread | OTP | multi-thread ÷ OTP \
-         | current-thread ÷ OTP | own thread ÷ OTP",
+        "Trunkline and OTP | better | multi-thread | current-thread | OTP | multi-thread ÷ OTP | current-thread ÷ OTP",
         plain.chain(tls),
     );
     let others = markdown(
@@ -28,11 +27,10 @@ fn beside_otp(table: &Table, pair_suffix: &str, title_suffix: &str) -> Option<Ve
     if multi.is_empty() && current.is_empty() {
         return None;
     }
-    let own = rounds(table, &format!("rust{pair_suffix} own"));
     let otp = rounds(table, &format!("otp{pair_suffix}"));
     let mut cells = heading(table.figure, title_suffix);
-    cells.extend([multi, current, own, otp].map(median_and_spread));
-    cells.extend([multi, current, own].map(|ours| ratio(ours, otp)));
+    cells.extend([multi, current, otp].map(median_and_spread));
+    cells.extend([multi, current].map(|ours| ratio(ours, otp)));
     Some(cells)
 }
 
@@ -101,7 +99,7 @@ mod tests {
         let (machine, tables) = tables(&serde_json::from_value(report).unwrap());
         assert_eq!(machine, "a machine; OTP 25");
         let (otp, others) = tables.split_once("\n\n").unwrap();
-        [(otp, 10), (others, 8)].map(|(table, bars)| {
+        [(otp, 8), (others, 8)].map(|(table, bars)| {
             let mut widths = table.lines().map(|line| line.matches('|').count());
             assert!(widths.all(|width| width == bars), "{table}");
             table.lines().skip(2).map(str::to_owned).collect()
@@ -115,7 +113,6 @@ mod tests {
             &[
                 ("rust multi", &[3.0, 4.0, 6.0]),
                 ("rust current", &[8.0, 12.0, 9.0]),
-                ("rust own", &[3.0]),
                 ("rust-otp multi", &[99.0]),
                 ("otp", &[1.0, 2.0, 3.0]),
                 ("libei", &[2.5]),
@@ -125,7 +122,7 @@ mod tests {
         assert_eq!(
             otp,
             [
-                "| Small messages, M/s | higher | 4.00 (3.00–6.00) | 9.00 (8.00–12.0) | 3.00 | 2.00 (1.00–3.00) | 2.00 | 4.50 | 1.50 |"
+                "| Small messages, M/s | higher | 4.00 (3.00–6.00) | 9.00 (8.00–12.0) | 2.00 (1.00–3.00) | 2.00 | 4.50 |"
             ]
         );
         assert_eq!(
@@ -165,9 +162,7 @@ mod tests {
         );
         assert_eq!(
             otp,
-            [
-                "| Binaries of 64 KiB over TLS 1.3, GB/s | higher | 1.50 |  |  | 0.030 | 50.0 |  |  |"
-            ]
+            ["| Binaries of 64 KiB over TLS 1.3, GB/s | higher | 1.50 |  | 0.030 | 50.0 |  |"]
         );
     }
 
@@ -178,7 +173,7 @@ mod tests {
         let [otp, _] = rows("idle", &[("rust multi", &[8.0, 9.0])]);
         assert_eq!(
             otp,
-            ["| Memory of an idle connection, KiB | lower | 8.50 (8.00–9.00) |  |  |  |  |  |  |"]
+            ["| Memory of an idle connection, KiB | lower | 8.50 (8.00–9.00) |  |  |  |  |"]
         );
     }
 }

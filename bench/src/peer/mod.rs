@@ -23,10 +23,9 @@ pub(crate) fn run(args: &[String]) -> Result<()> {
     if kind == "raw" {
         return raw::run(name);
     }
-    let flavour = Flavour::parse(flavour)?;
-    let runtime = runtime(flavour)?;
+    let runtime = runtime(Flavour::parse(flavour)?)?;
     match kind.as_str() {
-        "rust" => runtime.block_on(rust::run(name, flavour)),
+        "rust" => runtime.block_on(rust::run(name)),
         "tokio" => runtime.block_on(tokio::run()),
         _ => bail!("there is no peer {kind:?}"),
     }
@@ -34,7 +33,7 @@ pub(crate) fn run(args: &[String]) -> Result<()> {
 
 fn runtime(flavour: Flavour) -> Result<Runtime> {
     let mut builder = match flavour {
-        Flavour::Multi | Flavour::Own => Builder::new_multi_thread(),
+        Flavour::Multi => Builder::new_multi_thread(),
         Flavour::Current => Builder::new_current_thread(),
     };
     Ok(builder.enable_all().build()?)

@@ -15,13 +15,9 @@ use trunkline_proto::{Cookie, NodeName};
 
 use super::{commands, done, quantiles, say};
 use crate::line::Line;
-use crate::pair::Flavour;
 
-pub(super) async fn run(name: &str, flavour: Flavour) -> Result<()> {
+pub(super) async fn run(name: &str) -> Result<()> {
     let mut facade = trunkline::Node::builder(name).cookie(cookie()?);
-    if flavour == Flavour::Own {
-        facade = facade.own_thread();
-    }
     if let Some(tls) = tls()? {
         facade = facade.tls(tls);
     }
