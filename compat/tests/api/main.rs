@@ -12,6 +12,9 @@
 //! - a new field of a struct or variant that is `#[non_exhaustive]` or already has a private field (`reads!`)
 //! - any change of what is `#[doc(hidden)]`
 //!
+//! One break was allowed, because the old default gave wrong results: `nil` is never read as a string. With that,
+//! `strict()` of both builders, `Strict<T>` and `trunkline::Error::Timeout` are gone.
+//!
 //! A struct in `literal!` takes no new field, even if it implements `Default`. An enum in `exhaustive!` takes no new
 //! variant. Adding `#[non_exhaustive]` to one of them breaks programs, too. Put new data behind a method, or into a new
 //! `#[non_exhaustive]` type that holds the old one.

@@ -42,7 +42,7 @@ pub async fn run(folder: &Path, source: &str) -> Result<()> {
 
     let mut file = File::options();
     let file = file.create(true).append(true).open(folder.join(EVENTS))?;
-    let node = Node::from_env()?.own_thread().start().await?;
+    let node = Node::from_env()?.start().await?;
     record(&node, file.try_clone()?)?;
     tokio::spawn(show_owner(node.clone(), folder.join(OWNER)));
 

@@ -18,7 +18,6 @@ use trunkline_proto::{Cookie, NodeName};
 use super::server::Adder;
 use crate::future;
 
-const _: fn(NodeBuilder<Cookie>) -> NodeBuilder<Cookie> = NodeBuilder::strict;
 const _: fn(NodeBuilder<Cookie>, Duration) -> NodeBuilder<Cookie> = NodeBuilder::shutdown_limit;
 const _: fn(NodeBuilder<Cookie>, RangeInclusive<u16>) -> NodeBuilder<Cookie> =
     NodeBuilder::port_range;
@@ -27,10 +26,7 @@ const _: fn(NodeBuilder<Cookie>, usize) -> NodeBuilder<Cookie> = NodeBuilder::ma
 const _: fn(NodeBuilder<Cookie>, usize) -> NodeBuilder<Cookie> = NodeBuilder::max_calls;
 // These options need no cookie.
 const _: fn(NodeBuilder<NoCookie>) -> NodeBuilder<NoCookie> = |this| {
-    let this = this
-        .strict()
-        .shutdown_limit(Duration::MAX)
-        .port_range(1..=2);
+    let this = this.shutdown_limit(Duration::MAX).port_range(1..=2);
     this.max_message_size(1).max_mailboxes(1).max_calls(1)
 };
 

@@ -111,7 +111,6 @@ mod server_with_a_timer {
 mod limits {
     fn builder() -> trunkline::NodeBuilder {
         trunkline::Node::builder("rust@10.0.0.5")
-            .strict()
             .max_message_size(512 << 20)
             .max_mailboxes(2 << 30)
             .max_calls(200)
@@ -133,8 +132,8 @@ mod plain_terms {
     }
 }
 
-mod strict_mode {
-    use trunkline::{ConvertError, etf::Strict, from_term, to_term};
+mod terms {
+    use trunkline::{ConvertError, from_term, to_term};
 
     #[derive(serde::Serialize, serde::Deserialize)]
     #[serde(rename = "Elixir.Thumb")]
@@ -145,8 +144,7 @@ mod strict_mode {
 
     fn copy(thumb: &Thumb) -> Result<Thumb, ConvertError> {
         let term = to_term(thumb)?;
-        let Strict(thumb) = from_term(&term)?;
-        Ok(thumb)
+        from_term(&term)
     }
 }
 

@@ -103,7 +103,6 @@ variants! { Error {
     NodeDown(NodeName),
     NoProcess(String),
     NameTaken(Atom),
-    Timeout,
     Exit(Term),
     Throw(Term),
     Refused(String),

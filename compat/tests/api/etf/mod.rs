@@ -3,7 +3,6 @@
 mod codec;
 mod convert;
 mod reexports;
-mod strict;
 mod tag;
 mod term;
 
