@@ -3,6 +3,7 @@
 mod access;
 mod compare;
 mod hash;
+mod size;
 
 use alloc::vec::Vec;
 

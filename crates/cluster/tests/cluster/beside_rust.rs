@@ -10,6 +10,8 @@ use trunkline_node::{Node, Target};
 use trunkline_proto::{Cookie, Reason};
 use trunkline_reconcile::{Dial, Proof};
 
+use crate::limits::above_64_mib_when_decoded;
+use crate::logs::Logs;
 use crate::pretend::name;
 
 const HERE: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
@@ -114,4 +116,16 @@ async fn attempt_succeeds_when_the_service_dials_later() {
     let attempt = service.connect("peer@127.0.0.1", None);
     let both = async { tokio::join!(attempt, dial).0 };
     assert_eq!(tokio::time::timeout(DEADLINE, both).await, Ok(Ok(())));
+}
+
+#[tokio::test]
+async fn agent_decodes_no_more_than_64_mib() {
+    let (logs, mut service) = (Logs::start(), Service::start().await);
+    service.notes().await;
+    let agent = service.node.connected().remove(0);
+    let to = (trunkline::atom!("net_kernel"), &agent);
+    let sent = service.node.send(to, above_64_mib_when_decoded());
+    sent.await.unwrap();
+    logs.wait_for("the decoded term is larger than 67108864 bytes")
+        .await;
 }

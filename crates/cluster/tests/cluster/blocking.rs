@@ -1,4 +1,4 @@
-//! Code that blocks its thread, with `own_thread` and without.
+//! Code that blocks its thread, with the node's own thread and without.
 
 use std::net::TcpStream;
 use std::sync::mpsc;
@@ -72,6 +72,33 @@ fn blocked_program_fails_its_callers_while_its_node_joins_and_serves_global_and_
         call("erlang", "node", LIMIT).await.unwrap();
         let short = Duration::from_millis(200);
         assert!(call("calc", "one", short).await.unwrap_err().is_timeout());
+    });
+}
+
+#[test]
+fn blocked_multi_thread_runtime_stalls_no_peer_and_the_callers_logger_gets_the_nodes_lines() {
+    let mut program = Builder::new_multi_thread();
+    let program = program.worker_threads(1).enable_all().build().unwrap();
+    let logs = Logs::start();
+    let node = builder("default").max_message_size(10_000);
+    let node = program.block_on(node.start()).unwrap();
+    let ((_thaw, thawed), (blocks, blocked)) = (mpsc::channel::<()>(), mpsc::channel());
+    program.spawn(async move {
+        blocks.send(()).ok();
+        thawed.recv().ok();
+    });
+    blocked.recv().unwrap();
+
+    runtime().block_on(async {
+        let peer = client_of(&node).await;
+        peer.global().sync().await.unwrap();
+        let (global, owner) = (peer.global(), peer.process());
+        global.register(atom!("name"), &owner.pid()).await.unwrap();
+        assert_eq!(node.global().whereis(atom!("name")), Some(owner.pid()));
+
+        let large = Term::binary(vec![0; 20_000]);
+        peer.send((atom!("any"), node.name()), large).await.unwrap();
+        logs.wait_for("is dropped: the limit is 10000 bytes").await;
     });
 }
 

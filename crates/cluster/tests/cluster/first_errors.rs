@@ -56,7 +56,7 @@ async fn reply_of_the_wrong_type_names_the_server() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn repeated_call_logs_the_callers_limit() {
+async fn repeated_call_names_the_callers_limit() {
     let (logs, node) = (Logs::start(), alone().await);
     let texts = std::sync::Mutex::new(vec!["1", "x", "1"]);
     let new = move || Loader(texts.lock().unwrap().remove(0));
@@ -69,14 +69,12 @@ async fn repeated_call_logs_the_callers_limit() {
     node.process().exit(&owner, Term::atom("kill")).unwrap();
     logs.wait_for("restarting a server").await;
     assert_eq!(node.global().whereis(atom!("loader")), None);
+    let error = server.call::<()>(false, LIMIT).await.unwrap_err();
+    assert!(error.is_timeout());
     assert!(
-        server
-            .call::<()>(false, LIMIT)
-            .await
-            .unwrap_err()
-            .is_timeout()
+        error.to_string().ends_with("within 60s (timeout)"),
+        "{error}"
     );
-    assert_eq!(logs.with("within 60s (timeout)").len(), 1);
 }
 
 #[tokio::test]

@@ -39,10 +39,14 @@ impl Stage {
         }
     }
 
-    /// Returns when the service has admitted or refused the call.
     async fn call(&self, number: u64, size: usize) -> Answer {
+        self.call_with(number, Term::binary(vec![0; size])).await
+    }
+
+    /// Returns when the service has admitted or refused the call.
+    async fn call_with(&self, number: u64, data: Term) -> Answer {
         let (client, name) = (self.client.clone(), self.service.name().clone());
-        let args = (number, Bytes::from(vec![0; size]));
+        let args = (number, data);
         let mut call = async move { client.erpc(&name, "work", "job", args, LIMIT).await }.boxed();
         tokio::select! {
             biased;
@@ -109,6 +113,39 @@ async fn calls_are_refused_while_the_waiting_ones_hold_a_quarter_of_the_budget()
     }
     stage.call(5, 0).await.await.unwrap();
     assert_eq!(stage.begun(), [1, 2, 3, 4, 5]);
+}
+
+#[tokio::test]
+async fn waiting_calls_count_by_their_decoded_size() {
+    let stage = Stage::new(builder("busy").max_mailboxes(80_000)).await;
+    let _running = stage.call(1, 0).await;
+    // 5 KB on the wire, and 26 KB as terms.
+    let numbers = Term::list(vec![1000; 1000]);
+    let _waiting = stage.call_with(2, numbers).await;
+    assert_refused(stage.call(3, 0).await, "system_limit").await;
+}
+
+#[tokio::test]
+async fn casts_above_max_calls_run_until_three_quarters_of_the_budget_are_used() {
+    let logs = Logs::start();
+    // A cast counts with 6 KiB, so fewer than 49 fit.
+    let mut stage = Stage::new(builder("busy").max_calls(1).max_mailboxes(400_000)).await;
+    for number in 0..10 {
+        stage.cast(number, 0).await;
+    }
+    assert_eq!(logs.with("max_calls"), [""; 0]);
+
+    // Each cast is followed by a call that the node answers.
+    for number in 10..100 {
+        stage.cast(number, 0).await;
+    }
+    assert_eq!(logs.with("dropping casts").len(), 1);
+    assert_eq!(logs.with("throttling"), [""; 0]);
+    stage.open();
+    assert!(stage.service.shutdown(LIMIT).await.is_clean());
+    let begun = stage.begun();
+    assert!((10..50).contains(&begun.len()), "{begun:?}");
+    assert_eq!(begun[..10], Vec::from_iter(0..10));
 }
 
 #[tokio::test]

@@ -98,6 +98,20 @@ fn term_without_binaries_does_not_keep_its_input() {
 }
 
 #[test]
+fn decoded_size_is_near_the_memory_that_a_term_keeps() {
+    let numbers = || Term::list((1000..2000).map(Term::from));
+    let rows = Term::list((0..1000).map(|id| Term::map([(atom!("id"), Term::tuple([id]))])));
+    for term in [numbers(), Term::tuple([numbers(), numbers()]), rows] {
+        let raw = RawTerm::from(&term);
+        let (decoded, kept) = kept(|| raw.decode(&Limits::default()).unwrap());
+        let size = decoded.decoded_size().cast_signed();
+        assert!((kept..3 * kept).contains(&size), "{size} for {kept}");
+    }
+    let binary = Term::tuple([Term::binary(vec![7; 10_000])]);
+    assert!((10_000..10_300).contains(&binary.decoded_size()));
+}
+
+#[test]
 fn size_limit_counts_all_memory() {
     let limits = Limits::default();
     for (kind, element) in every_kind() {

@@ -11,11 +11,12 @@ impl Process {
     #[doc(hidden)]
     pub async fn run_blocking<T: Send + 'static>(
         self,
-        work: impl FnOnce(&Self) -> T + Send + 'static,
+        work: impl FnOnce() -> T + Send + 'static,
     ) -> T {
         let span = tracing::Span::current();
         let thread = tokio::task::spawn_blocking(move || {
-            let work = AssertUnwindSafe(|| span.in_scope(|| work(&self)));
+            let _process = self;
+            let work = AssertUnwindSafe(|| span.in_scope(work));
             catch_unwind(work).map_err(|panic| (panic, PLACE.take()))
         });
         match thread.await {

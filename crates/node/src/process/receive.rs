@@ -61,7 +61,11 @@ impl Received {
     }
 
     fn skip(&mut self, taken: &Taken, message: Message) {
-        let charge = self.queue.keep_charge(taken);
+        let mut charge = self.queue.keep_charge(taken);
+        // It waits as a term from now on, which can take many times its bytes.
+        if let (Some(charge), Message::Term(term)) = (&mut charge, &message) {
+            charge.set(taken.size.max(term.decoded_size()));
+        }
         self.skipped_bytes += taken.size;
         self.skipped.push_back(Skipped {
             number: taken.number,

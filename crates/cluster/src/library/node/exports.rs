@@ -9,7 +9,7 @@ use std::time::Duration;
 use futures_util::future::{BoxFuture, FutureExt as _};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use trunkline_etf::{Term, term, to_term};
+use trunkline_etf::{Term, from_term, term, to_term};
 use trunkline_node::{CallError, Dest, Exception, Process, Queue, Turn};
 
 use super::arguments::Arguments;
@@ -55,8 +55,8 @@ impl Node {
         F: Future<Output: Serialize> + Send + 'static,
     {
         let arguments = Arguments::of::<A>();
-        let handler = move |args, process, _| {
-            let args = decode(&process, &arguments.pack(args))?;
+        let handler = move |args, _, _| {
+            let args = decode(&arguments.pack(args))?;
             Ok(run(args).map(encode).boxed())
         };
         self.add_export(module, function, arguments.arity(), Arc::new(handler), None);
@@ -112,9 +112,11 @@ impl Node {
         let queue = Arc::new(Queue::new(at_once, self.shared.options.drops_abandoned));
         let handler = move |args, process: Process, turn| {
             let run = Arc::clone(&run);
-            let work = move |process: &Process| {
+            let work = move || {
                 let _turn = turn;
-                encode(run(decode(process, &arguments.pack(args))?))
+                // In a statement of its own, which frees the terms before the function runs.
+                let args = decode(&arguments.pack(args))?;
+                encode(run(args))
             };
             Ok(process.run_blocking(work).boxed())
         };
@@ -236,8 +238,8 @@ impl Export {
     }
 }
 
-fn decode<A: DeserializeOwned>(process: &Process, args: &Term) -> Result<A, Exception> {
-    process.convert(args).map_err(|why| raise("badarg", &why))
+fn decode<A: DeserializeOwned>(args: &Term) -> Result<A, Exception> {
+    from_term(args).map_err(|why| raise("badarg", &why))
 }
 
 fn encode(value: impl Serialize) -> Outcome {

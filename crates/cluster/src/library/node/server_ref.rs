@@ -9,6 +9,7 @@ use serde::de::DeserializeOwned;
 use tokio::time::{Instant, timeout};
 use trunkline_etf::{Pid, Term};
 
+use super::calls::decode_reply;
 use super::to::OwnedTo;
 use crate::library::convert::encode;
 use crate::{Error, GenServer, Node, To};
@@ -108,7 +109,7 @@ impl<S: GenServer> ServerRef<S> {
             let server = server();
             return Err(Error::BadRequest { server, why });
         }
-        let decoded = self.node.decode_reply(&reply, self.to.as_to());
+        let decoded = decode_reply(&reply, self.to.as_to());
         decoded.map_err(|mismatch| match error.and_then(text) {
             Some(why) => Error::Failed {
                 server: server(),

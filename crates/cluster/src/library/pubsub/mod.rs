@@ -125,7 +125,7 @@ impl<M: DeserializeOwned> Stream for Subscription<M> {
                 .with_size(usize::MAX);
             let term =
                 Term::decode(&message, &limits).map_err(|why| Error::Decode(why.to_string()));
-            return Poll::Ready(Some(term.and_then(|term| decode(&self.process, &term))));
+            return Poll::Ready(Some(term.and_then(|term| decode(&term))));
         }
         Poll::Ready(None)
     }

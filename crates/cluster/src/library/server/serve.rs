@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use futures_util::FutureExt as _;
 use tokio::sync::{OwnedMutexGuard, oneshot};
-use trunkline_etf::{Atom, Pid, Term, term};
+use trunkline_etf::{Atom, Pid, Term, from_term, term};
 use trunkline_node::{Message, Process};
 
 use super::progress::{Activity, Progress};
@@ -101,7 +101,7 @@ impl<S: GenServer> Running<S> {
             Some([tag, from, request]) if tag.is_atom("$gen_call") => {
                 self.begin(Activity::Call);
                 self.cx.from = Some(from.clone());
-                let reply = match self.cx.process.convert(request) {
+                let reply = match from_term(request) {
                     Ok(request) => {
                         let reply = self.server.try_call(request, &mut self.cx).await;
                         reply.unwrap_or_else(|why| Err::<(), _>(with_causes(why)).into())
@@ -111,15 +111,13 @@ impl<S: GenServer> Running<S> {
                 self.cx.from = None;
                 reply.send(&self.cx.process, from).await;
             }
-            Some([tag, request]) if tag.is_atom("$gen_cast") => {
-                match self.cx.process.convert(request) {
-                    Ok(request) => self.server.cast(request, &mut self.cx).await,
-                    Err(why) => tracing::warn!(
-                        "a cast is dropped: {why} · {} · compare it with the server's type Cast",
-                        self.label()
-                    ),
-                }
-            }
+            Some([tag, request]) if tag.is_atom("$gen_cast") => match from_term(request) {
+                Ok(request) => self.server.cast(request, &mut self.cx).await,
+                Err(why) => tracing::warn!(
+                    "a cast is dropped: {why} · {} · compare it with the server's type Cast",
+                    self.label()
+                ),
+            },
             Some([tag, from, request]) if tag.is_atom("system") && is_caller(from) => {
                 let reply = self.system(from, request);
                 reply.send(&self.cx.process, from).await;
