@@ -1,11 +1,11 @@
 //! The verbs in a cluster with a Rust node, as a member and as the node that they connect to.
 
-use std::sync::mpsc;
+use std::sync::{Mutex, mpsc};
 
 use anyhow::{Context as _, Result};
 use serde_json::{Value, json};
 use tokio::runtime::Runtime;
-use trunkline::Node;
+use trunkline::{Node, Term};
 use trunkline_interop::member::PATIENCE;
 use trunkline_interop::otp::{Epmd, Evaluator, Otp, Release};
 use trunkline_interop::pty::Pty;
@@ -32,11 +32,7 @@ fn rust_node_is_shown_as_one_and_fails_only_when_it_is_silent() -> Result<()> {
         Otp::start(&epmd, A, COOKIE, flags)?,
         Otp::start(&epmd, B, COOKIE, flags)?,
     ];
-    // It has one thread, so one blocking task freezes the node.
-    let runtime = tokio::runtime::Builder::new_multi_thread()
-        .worker_threads(1)
-        .enable_all()
-        .build()?;
+    let runtime = Runtime::new()?;
     let builder = Node::builder(RUST).cookie(COOKIE).epmd_port(epmd.port);
     let rust = runtime.block_on(builder.start())?;
     rust.export("lists", "sum", async |(all,): (Vec<i64>,)| {
@@ -69,14 +65,18 @@ fn rust_node_is_shown_as_one_and_fails_only_when_it_is_silent() -> Result<()> {
     top_shows_a_failed_dial_and_does_not_retry_a_wrong_cookie(&desk, &beams[1])?;
     verbs_for_a_beam_name_the_cause(&desk)?;
     beam_without_an_evaluator_is_no_rust_node(&desk, &epmd)?;
+    command_decodes_no_more_than_64_mib(&desk, &rust)?;
 
-    let (_thaw, thawed) = mpsc::channel::<()>();
-    let (freezes, frozen) = mpsc::channel();
-    runtime.spawn(async move {
+    // The functions of this module run on the node's own thread, so one that blocks freezes it.
+    let ((_thaw, thawed), (freezes, frozen)) = (mpsc::channel::<()>(), mpsc::channel());
+    let thawed = Mutex::new(thawed);
+    rust.export("trunkline", "freeze", move |()| {
         freezes.send(()).ok();
-        thawed.recv().ok();
+        thawed.lock().map(|thawed| thawed.recv()).ok();
+        async {}
     });
-    frozen.recv()?;
+    beams[0].eval(&format!("erpc:cast('{RUST}', trunkline, freeze, [])"))?;
+    frozen.recv_timeout(PATIENCE)?;
     silence_is_a_failure(&desk)
 }
 
@@ -239,6 +239,20 @@ fn beam_without_an_evaluator_is_no_rust_node(desk: &Desk, epmd: &Epmd) -> Result
 
 /// The timeout is short, because it is under test. A verb is repeated if a healthy node misses it
 /// too.
+fn command_decodes_no_more_than_64_mib(desk: &Desk, rust: &Node) -> Result<()> {
+    // 3 MB on the wire, and 75 MB as lists of characters.
+    rust.core().export("texts", "all", async |_, _| {
+        Ok(Term::list(vec![Term::string(&"x".repeat(60_000)); 50]))
+    });
+    let said = desk.say(&["rpc", RUST, "--direct", "texts:all()", SLOW])?;
+    assert!(
+        said.code == 1 && said.err.contains("67108864"),
+        "{}",
+        said.err
+    );
+    Ok(())
+}
+
 fn silence_is_a_failure(desk: &Desk) -> Result<()> {
     let until = |words: &[&str], code, wanted: &str| {
         let mut last = None;

@@ -40,6 +40,7 @@ async fn rust_api_works_with_elixir() {
     elixir_types::values_survive_a_round_trip(&app).await;
     errors::wrong_cookie_is_named(&app).await;
     pubsub::every_pool_group_delivers_once(&app, &node).await;
+    overload::burst_of_casts_runs_whole(&app).await;
     overload::waiting_calls_are_dropped_or_refused(&app).await;
 }
 

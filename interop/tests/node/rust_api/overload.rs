@@ -1,9 +1,13 @@
 //! What Elixir's callers see of a service that has too many calls.
 
+use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
 use std::sync::{Arc, Mutex, mpsc};
 use std::time::Duration;
 
-use crate::rust_api::App;
+use tokio::sync::Semaphore;
+use trunkline_interop::wait;
+
+use crate::rust_api::{App, LIMIT};
 
 pub(crate) async fn waiting_calls_are_dropped_or_refused(app: &App) {
     let node = app.builder("busy").start().await.unwrap();
@@ -49,4 +53,29 @@ pub(crate) async fn waiting_calls_are_dropped_or_refused(app: &App) {
     assert_eq!(*begun.lock().unwrap(), [1]);
     drop(gate);
     stop.await.unwrap();
+}
+
+pub(crate) async fn burst_of_casts_runs_whole(app: &App) {
+    let node = app.builder("burst").start().await.unwrap();
+    let (gate, ran) = (Arc::new(Semaphore::new(0)), Arc::new(AtomicUsize::new(0)));
+    let (closed, count) = (Arc::clone(&gate), Arc::clone(&ran));
+    node.export("test", "count", move |()| {
+        let (closed, count) = (Arc::clone(&closed), Arc::clone(&count));
+        async move {
+            closed.acquire().await.ok();
+            count.fetch_add(1, SeqCst)
+        }
+    });
+    node.connect(&app.name).await.unwrap();
+    // Three times `max_calls`. None can end before the last has arrived.
+    app.run(
+        r#"burst = :"burst@127.0.0.1"
+        for _ <- 1..30_000, do: :erpc.cast(burst, :test, :count, [])
+        ^burst = :erpc.call(burst, :erlang, :node, [])"#,
+    );
+    gate.close();
+    wait::until("all casts", LIMIT, || {
+        (ran.load(SeqCst) == 30_000).then_some(())
+    });
+    node.shutdown(LIMIT).await;
 }
