@@ -26,7 +26,6 @@
 #![doc = include_str!("rust.md")]
 
 pub mod services {
-    //! [blocking]: super::operating#code-that-blocks
     //! [dead hosts]: super::operating#dead-hosts
     //! [guide]: super
     //! [operating]: super::operating
