@@ -22,6 +22,14 @@ const TWO: &str = "[{ env = 'RELEASE_COOKIE' }, { env = 'OLD_COOKIE' }]";
 const RECORDER: &str = "register(losses, spawn(fun() -> net_kernel:monitor_nodes(true), (fun Loop(Lost) -> receive
     {nodedown, Node} -> Loop([Node | Lost]); {take, From} -> From ! {lost, Lost}, Loop([]); _ -> Loop(Lost) end end)([]) end))";
 
+/// Stores the next correction that names all four nodes.
+const NEXT_CORRECTION: &str = "Keeper = whereis(trunkline_cookies), spawn(fun() -> erlang:trace(Keeper, true, ['receive']),
+    receive {trace, _, _, {cookies, _, With, Without, Links}} when length(With) + length(Without) =:= 4 ->
+        persistent_term:put(correction, {With, Without, Links}) end end)";
+
+/// Delivers that correction again, as if its agent had been slow.
+const LATE_CORRECTION: &str = "Tell(persistent_term:get(correction))";
+
 #[test]
 fn four_nodes_change_their_cookie_in_any_order_and_lose_no_link() {
     let _took = Took::new("a new cookie by rolling deploys");
@@ -74,6 +82,12 @@ fn crashes_and_a_rollback_during_a_change_of_the_cookie_lose_no_link() -> Result
 
     // An old node crashes, and then a new one.
     cluster.restart(0, 0, None)?;
+    cluster.record_correction(1)?;
+    cluster.kill(2);
+    cluster.until_entries_are(1, 3);
+    // A correction from before that crash arrives late, and the node returns with the old cookie.
+    assert_eq!(cluster.cookie_after(1, LATE_CORRECTION, 2)?, cookie(0));
+    cluster.restart(2, 0, None)?;
     cluster.restart(2, 1, Some(0))?;
 
     // An agent with both cookies beside a node that still has the old one.
@@ -85,6 +99,16 @@ fn crashes_and_a_rollback_during_a_change_of_the_cookie_lose_no_link() -> Result
     cluster.until_entries_are(1, 2);
     cluster.agents.remove(&1);
     cluster.until_entries_are(1, 0);
+
+    // A node returns with the new cookie. Its agent removes the entry, with the message of ef7c4025,
+    // and a late correction doesn't bring it back.
+    cluster.record_correction(2)?;
+    cluster.kill(0);
+    let removal = format!("Tell({{[], ['{}'], []}})", cluster.name(0));
+    let both = format!("{removal}, {LATE_CORRECTION}");
+    cluster.until("no entry for the node that has ended", || {
+        cluster.cookie_after(2, &both, 0).unwrap() == cookie(1)
+    });
     cluster.restart(0, 1, Some(0))?;
     cluster.start_agent(1, 1, Some(0))?;
     cluster.until_entries_are(1, 1);
@@ -135,8 +159,7 @@ impl Cluster {
     /// Kills a node and its agent, and starts both with these cookies. The cluster must become
     /// whole, and lose no other link.
     fn restart(&mut self, n: usize, own: usize, old: Option<usize>) -> Result<()> {
-        self.agents.remove(&n);
-        self.nodes.remove(&n);
+        self.kill(n);
         self.start_node(n, own)?;
         self.start_agent(n, own, old)?;
         self.until_whole();
@@ -152,6 +175,30 @@ impl Cluster {
             assert!(!agent.output().contains("abcdefghij"));
         }
         Ok(())
+    }
+
+    fn kill(&mut self, n: usize) {
+        self.agents.remove(&n);
+        self.nodes.remove(&n);
+    }
+
+    fn record_correction(&self, n: usize) -> Result<()> {
+        self.nodes[&n].eval(NEXT_CORRECTION)?;
+        let is_stored = "is_tuple(persistent_term:get(correction, none))";
+        self.until(&format!("a correction on {n}"), || {
+            self.nodes[&n].eval(is_stored).unwrap() == "true"
+        });
+        Ok(())
+    }
+
+    /// The cookie of `n` for `peer`, after these calls of `Tell`, which delivers a correction.
+    fn cookie_after(&self, n: usize, calls: &str, peer: usize) -> Result<String> {
+        let cookie = self.nodes[&n].eval(&format!(
+            "Tell = fun({{With, Without, Links}}) -> trunkline_cookies ! {{cookies, self(), With, Without, Links}},
+                receive cookies -> ok end end, {calls}, erlang:get_cookie('{}')",
+            self.name(peer)
+        ))?;
+        Ok(cookie.replace('\'', ""))
     }
 
     fn start_node(&mut self, n: usize, own: usize) -> Result<()> {
