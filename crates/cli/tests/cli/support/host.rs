@@ -145,7 +145,14 @@ impl Running {
 
     /// The next line of its stdout.
     pub(crate) fn next_line(&self) -> String {
-        self.out.recv_timeout(DEADLINE).expect("a line in time")
+        self.next_line_or_end().expect("a line before the end")
+    }
+
+    /// The same, or `None` if it has ended.
+    pub(crate) fn next_line_or_end(&self) -> Option<String> {
+        let line = self.out.recv_timeout(DEADLINE);
+        assert_ne!(line, Err(RecvTimeoutError::Timeout), "no line in time");
+        line.ok()
     }
 
     /// Waits for the end. Returns the exit status and the remaining lines.
