@@ -95,9 +95,11 @@ impl Targets {
         // Without a name, the agent's cookie takes precedence over that of this shell.
         let is_served =
             request.nodes.is_empty() && agents.len() == 1 && agents::own(cx).await.is_ok();
-        let mut peers = Vec::new();
-        for node in &self.nodes {
-            peers.push(self.peer((!is_served).then_some(node), request, cx).await?);
+        let nodes = self.nodes.iter().map(|it| (!is_served).then_some(it));
+        let mut peers =
+            Peer::find_each(nodes.map(|it| peer_args(it, request)).collect(), cx).await?;
+        for peer in &mut peers {
+            self.add_local_cookie(peer, cx);
         }
         Ok(peers)
     }
@@ -111,7 +113,7 @@ impl Targets {
     ) -> Result<Peer, Failure> {
         let mut peer = match absent.lister {
             Some(agent) => Peer::listed_by(agent, &absent.node, request.connection, cx).await?,
-            None => self.peer(Some(&absent.node), request, cx).await?,
+            None => Peer::find(&peer_args(Some(&absent.node), request), cx).await?,
         };
         peer.port = peer.port.or(absent.port);
 
@@ -146,21 +148,6 @@ impl Targets {
                 "start the node with -name or -sname, or name one: trunkline doctor name@host";
             self.findings.push(NAME.fail("no_node", text, cure));
         }
-    }
-
-    async fn peer(
-        &self,
-        node: Option<&NodeName>,
-        request: &Request<'_>,
-        cx: &Context,
-    ) -> Result<Peer, Failure> {
-        let args = PeerArgs {
-            node: node.map(ToString::to_string),
-            connection: request.connection.clone(),
-        };
-        let mut peer = Peer::find(&args, cx).await?;
-        self.add_local_cookie(&mut peer, cx);
-        Ok(peer)
     }
 
     /// The last source of the cookie is the peer's BEAM, or that of another node of its cluster.
@@ -202,5 +189,12 @@ impl Targets {
                 _ => NAME.warn("not_checked", text, "give its full name as NODE"),
             });
         }
+    }
+}
+
+fn peer_args(node: Option<&NodeName>, request: &Request<'_>) -> PeerArgs {
+    PeerArgs {
+        node: node.map(ToString::to_string),
+        connection: request.connection.clone(),
     }
 }

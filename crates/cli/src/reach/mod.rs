@@ -6,6 +6,7 @@
 pub(crate) mod agent_ways;
 pub(crate) mod agents;
 pub(crate) mod cookie_pair;
+mod cookie_trial;
 pub(crate) mod cookies;
 mod failed_dials;
 pub(crate) mod node_arg;

@@ -138,6 +138,13 @@ async fn take_steps(
         );
     }
 
+    // The port is open, so only a timeout of a later step still holds.
+    if let Some(Reason::Timeout { step }) = peer.silence.take()
+        && matches!(step, Step::Tls | Step::Greeting | Step::Handshake)
+    {
+        return Err(Reason::Timeout { step });
+    }
+
     // The node may still be closing the probe's connection when the next one comes, so their names
     // differ.
     let me = handshake::probe_name(peer).await?;

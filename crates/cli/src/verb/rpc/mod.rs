@@ -185,16 +185,11 @@ impl Args {
 
     /// The nodes in the order in which they are shown.
     async fn peers(&self, nodes: &[String], cx: &Context) -> Result<Vec<Peer>, Failure> {
-        let find = async |node: Option<&str>| Peer::find_to_change(&self.peer_args(node), cx).await;
-        let mut peers = Vec::new();
-        match nodes {
-            [] => peers.push(find(None).await?),
-            nodes => {
-                for node in nodes {
-                    peers.push(find(Some(node)).await?);
-                }
-            }
-        }
+        let args = |node: &str| self.peer_args(Some(node));
+        let mut peers = match nodes {
+            [] => vec![Peer::find_to_change(&self.peer_args(None), cx).await?],
+            nodes => Peer::find_each(nodes.iter().map(|it| args(it)).collect(), cx).await?,
+        };
         if self.all {
             let first = &peers[0];
             let me = first.open().await?;
@@ -202,11 +197,10 @@ impl Args {
                 .node
                 .erpc(&first.node, "erlang", "nodes", vec![], first.timeout);
             let seen = seen.await.map_err(|why| first.unanswered(&why))?;
-            for node in member_names(&seen) {
-                if peers.iter().all(|peer| peer.node.as_str() != node.as_str()) {
-                    peers.push(find(Some(node.as_str())).await?);
-                }
-            }
+            let others = member_names(&seen).into_iter();
+            let others = others.filter(|it| peers.iter().all(|p| p.node.as_str() != it.as_str()));
+            let others = others.map(|it| args(it.as_str())).collect();
+            peers.extend(Peer::find_each(others, cx).await?);
         }
         Ok(peers)
     }
