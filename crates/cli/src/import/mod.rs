@@ -16,7 +16,7 @@ mod environment;
 mod etcd;
 mod forms;
 mod ignored;
-pub(crate) mod live;
+mod live;
 mod login;
 mod node;
 mod note;

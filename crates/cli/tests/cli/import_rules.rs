@@ -166,6 +166,11 @@ fn option_that_changes_where_a_topology_looks_switches_it_off() {
         ),
         (
             POSTGRES,
+            r#"hostname: "db""#,
+            "add a second, named topology",
+        ),
+        (
+            POSTGRES,
             r#"channel_name: app, socket_dir: "/run/db""#,
             "switched off: socket_dir may change",
         ),
