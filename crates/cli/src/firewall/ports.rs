@@ -10,9 +10,15 @@ use trunkline_agent::{AgentConfig, identity};
 use trunkline_discovery::Env;
 use trunkline_node::epmd::client;
 
+use super::join;
 use crate::console::failure::Failure;
 
 const EPMD_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// A file in `/proc/net`, and the state of a listener there: TCP_LISTEN, or TCP_CLOSE for an
+/// unconnected UDP socket.
+const TCP: (&str, &str) = ("tcp", "0A");
+const UDP: (&str, &str) = ("udp", "07");
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct PortRange {
@@ -21,6 +27,15 @@ pub(crate) struct PortRange {
 }
 
 impl PortRange {
+    /// Reads a port or a range as nft or ufw prints it. nft joins adjacent ports, also below 1024.
+    pub(super) fn of_rule(word: &str) -> Option<Self> {
+        let (first, last) = word.split_once(['-', ':']).unwrap_or((word, word));
+        Some(Self {
+            first: first.parse().ok()?,
+            last: last.parse().ok()?,
+        })
+    }
+
     pub(super) fn overlaps(self, others: &[Self]) -> bool {
         others
             .iter()
@@ -141,24 +156,42 @@ pub(super) async fn find(
     Ok(ports)
 }
 
+/// Why rules for `wanted` must not replace those for `covered`: another release may listen there.
+pub(super) fn refuse_uncovering(covered: &[PortRange], wanted: &[PortRange]) -> Option<String> {
+    let uncovered = listeners(TCP).into_iter().map(PortRange::from);
+    let uncovered =
+        Vec::from_iter(uncovered.filter(|it| it.overlaps(covered) && !it.overlaps(wanted)));
+    let ranges = covered.iter().filter(|range| range.overlaps(&uncovered));
+    (!uncovered.is_empty()).then(|| {
+        format!(
+            "the new rules would uncover TCP {}, where a program listens · if that is another release, \
+             add --port {} and --allow with its peers; if not, run --remove --apply first",
+            join(&uncovered, ", "),
+            join(ranges, ",")
+        )
+    })
+}
+
 /// The ports that listen beyond loopback, as `22/tcp`, without those of the cluster.
 pub(super) fn other_listeners(cluster: &[PortRange]) -> Vec<String> {
-    let mut found = BTreeSet::new();
-    // The kernel's states TCP_LISTEN and, for an unconnected UDP socket, TCP_CLOSE.
-    for (protocol, state) in [("tcp", "0A"), ("udp", "07")] {
-        for family in ["", "6"] {
-            let table =
-                fs::read_to_string(format!("/proc/net/{protocol}{family}")).unwrap_or_default();
-            let ports = table.lines().filter_map(|line| listener(line, state));
-            let others =
-                ports.filter(|port| protocol == "udp" || !PortRange::from(*port).overlaps(cluster));
-            found.extend(others.map(|port| (port, protocol)));
-        }
-    }
-    found
+    let mut tcp = listeners(TCP);
+    tcp.retain(|port| !PortRange::from(*port).overlaps(cluster));
+    let tcp = tcp.into_iter().map(|port| (port, "tcp"));
+    let udp = listeners(UDP).into_iter().map(|port| (port, "udp"));
+    BTreeSet::from_iter(tcp.chain(udp))
         .iter()
         .map(|(port, protocol)| format!("{port}/{protocol}"))
         .collect()
+}
+
+/// The ports of one protocol that listen beyond loopback.
+fn listeners((protocol, state): (&str, &str)) -> BTreeSet<u16> {
+    let mut found = BTreeSet::new();
+    for family in ["", "6"] {
+        let table = fs::read_to_string(format!("/proc/net/{protocol}{family}")).unwrap_or_default();
+        found.extend(table.lines().filter_map(|line| listener(line, state)));
+    }
+    found
 }
 
 fn listener(line: &str, state: &str) -> Option<u16> {

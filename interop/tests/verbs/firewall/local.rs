@@ -145,7 +145,19 @@ fn admits_members_only(
     }
     assert_eq!(rules()?, applied);
 
-    // The members change. The existing link stays.
+    // A run for a second release must keep the port of the first one covered.
+    list(host, &member)?;
+    let second = format!("{backend} --port 9381-9390");
+    for (code, flag) in [(0, ""), (1, " --apply")] {
+        let said = firewall(host, code, &format!("{second}{flag}"))?;
+        let is_named = said.err.contains("TCP 9375,") && said.err.contains("--port 9370-9380 ");
+        ensure!(is_named, "{said:?}");
+    }
+    assert_eq!(rules()?, applied);
+    firewall(host, 0, &format!("{second} --port 9370-9380 --apply"))?;
+    expect(&outsider, host, &CLUSTER, false)?;
+
+    // The members change, and the range without a listener goes. The existing link stays.
     list(host, &outsider)?;
     firewall(host, 0, &format!("{apply} --allow 10.21.0.0/24,10.21.0.7"))?;
     expect(&outsider, host, &CLUSTER, true)?;
