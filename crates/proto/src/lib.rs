@@ -80,6 +80,8 @@ mod flags;
 pub mod handshake;
 mod name;
 mod reason;
+#[doc(hidden)]
+pub mod redact;
 mod time;
 mod tls;
 mod wire;

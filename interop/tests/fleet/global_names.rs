@@ -10,6 +10,7 @@ use crate::dead_hosts::{hosts, with_dead_after};
 use crate::drops::Watched;
 
 const ALARM: &str = "WARN alarm (global_disagrees): the nodes disagree about global names: ";
+const TOKEN: &str = "hush-token";
 const OWNER: &str = "case global:whereis_name(singleton) of undefined -> none; P -> {node(P), erpc:call(node(P), erlang, pid_to_list, [P])} end";
 
 #[test]
@@ -35,7 +36,8 @@ fn disagreement_after_a_lost_link_is_named_everywhere_and_the_advice_repairs_it(
     let forget = "gen_server:call(global_name_server, {unregister, singleton})";
     let take = "gen_server:call(global_name_server, {register, singleton, P, fun global:random_exit_name/3})";
     mesh.eval(3, forget)?;
-    mesh.eval(4, &format!("{forget}, {process}, {take}"))?;
+    let session = take.replace("singleton, P", &format!("{{session, <<{TOKEN:?}>>}}, P"));
+    mesh.eval(4, &format!("{forget}, {process}, {take}, {session}"))?;
     for n in [1, 3] {
         fleet.until("the alarm", || mesh.log_of(n).find(ALARM));
     }
@@ -44,12 +46,23 @@ fn disagreement_after_a_lost_link_is_named_everywhere_and_the_advice_repairs_it(
     let headline = "3 of 3 peers connected, but the nodes disagree about global names\n";
     assert!(status.contains(headline), "{status}");
 
+    // Hooks and telemetry get the text of the log.
+    let events = || Some(mesh.say(1, &["events", "--json"]).ok()?.out);
+    let events = fleet.until("the event", || {
+        events().filter(|it| it.contains(":session"))
+    });
+    for shown in [status, mesh.log_of(1), events] {
+        let is_redacted = shown.contains("{:session, _}") && !shown.contains(TOKEN);
+        assert!(is_redacted, "{shown}");
+    }
+
     let finding = mesh.first_finding(1)?;
     let [one, two, three, four] = [1, 2, 3, 4].map(name);
     for part in [
         "✗ global the nodes disagree about global names: :singleton is <0.".to_owned(),
         format!("> on {one} for {one}, {two}, but <0."),
-        format!("> on {four} for {four}, but unknown to {three} fix:"),
+        format!("> on {four} for {four}, but unknown to {three};"),
+        format!("{{:session, {TOKEN:?}}} is <0."),
     ] {
         assert!(finding.contains(&part), "{part}: {finding}");
     }

@@ -8,6 +8,7 @@ use std::time::Duration;
 use rand::seq::IteratorRandom as _;
 use tokio::time::timeout;
 use trunkline_etf::Term;
+use trunkline_proto::redact::atoms_only;
 
 use super::GlobalError;
 use super::join::Partner;
@@ -132,7 +133,7 @@ impl Server {
             .inspect_err(|why| {
                 tracing::warn!(
                     "{node} did not resolve the conflict of the global name {}: {why}",
-                    ours.name
+                    atoms_only(&ours.name)
                 )
             })
             .ok()

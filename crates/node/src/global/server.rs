@@ -9,6 +9,7 @@ use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
 use trunkline_etf::{Atom, Pid, Term, atom};
 use trunkline_proto::Flags;
+use trunkline_proto::redact::atoms_only;
 
 use super::state::{Effect, State};
 use super::wire::Entry;
@@ -229,6 +230,7 @@ impl Server {
     }
 
     pub(super) fn kill(&self, Entry { name, pid, .. }: &Entry) {
+        let name = atoms_only(name);
         tracing::info!("two processes have the global name {name} · killing {pid}");
         if let Err(why) = self.node.process().exit(pid, Term::atom("kill")) {
             tracing::debug!(%pid, %why, "an exit signal is not sent");

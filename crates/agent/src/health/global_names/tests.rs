@@ -114,15 +114,21 @@ async fn many_long_names_with_control_characters_give_one_short_line() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn names_are_shown_as_elixir_writes_them() {
+async fn doctor_shows_names_as_elixir_writes_them_and_the_alarm_only_their_atoms() {
     const ROOM: &str = "lobby-0b6f7c1e-5d0a-4c57-9a0e-3f1d2b8c7a64";
     let room = Term::tuple([Term::atom("Elixir.MyApp.Room"), Term::from(ROOM)]);
-    for (name, shown) in [
-        (Term::from("billing"), r#""billing" is"#.to_owned()),
-        (room, format!(r#"{{MyApp.Room, "{ROOM}"}} is"#)),
+    for (name, shown, redacted) in [
+        (Term::from("billing"), r#""billing" is"#.to_owned(), "_"),
+        (
+            room,
+            format!(r#"{{MyApp.Room, "{ROOM}"}} is"#),
+            "{MyApp.Room, _}",
+        ),
     ] {
         let tables = with("--", 'a', |it| it.owners.extend([(name, process('a'))]));
-        let text = lasting(tables).await[0].text();
+        let found = lasting(tables).await;
+        let (text, alarm) = (found[0].text(), found[0].redacted_text());
         assert!(text.contains(&shown), "{text}");
+        assert!(alarm.contains(&format!("names: {redacted} is")), "{alarm}");
     }
 }
