@@ -107,10 +107,7 @@ fn every_sslmode_connects_exactly_when_psql_does() -> Result<()> {
         assert!(connects(&url, "ssl = true").is_err(), "{name}");
 
         let marked = db.file("marked.pem");
-        std::fs::write(
-            &marked,
-            format!("\u{feff}{}", std::fs::read_to_string(&ca)?),
-        )?;
+        fs::write(&marked, format!("\u{feff}{}", fs::read_to_string(&ca)?))?;
         let url = format!(
             "{}?sslmode=verify-ca&sslrootcert={marked}",
             db.address("tls")

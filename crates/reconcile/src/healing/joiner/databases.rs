@@ -122,7 +122,7 @@ impl Joiner {
         let now = self.healing.now;
         self.databases.peers.retain(|peer, said| {
             let is_there = self.healing.links.contains(peer) || self.dials.has(peer);
-            let until = said.until.unwrap_or(later(now, BETWEEN_ATTEMPTS));
+            let until = said.until.unwrap_or_else(|| later(now, BETWEEN_ATTEMPTS));
             said.until = (!is_there).then_some(until);
             is_there || until > now
         });
