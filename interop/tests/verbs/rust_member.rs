@@ -237,8 +237,6 @@ fn beam_without_an_evaluator_is_no_rust_node(desk: &Desk, epmd: &Epmd) -> Result
     Ok(())
 }
 
-/// The timeout is short, because it is under test. A verb is repeated if a healthy node misses it
-/// too.
 fn command_decodes_no_more_than_64_mib(desk: &Desk, rust: &Node) -> Result<()> {
     // 3 MB on the wire, and 75 MB as lists of characters.
     rust.core().export("texts", "all", async |_, _| {
@@ -253,6 +251,8 @@ fn command_decodes_no_more_than_64_mib(desk: &Desk, rust: &Node) -> Result<()> {
     Ok(())
 }
 
+/// The timeout is short, because it is under test. A verb is repeated if a healthy node misses it
+/// too.
 fn silence_is_a_failure(desk: &Desk) -> Result<()> {
     let until = |words: &[&str], code, wanted: &str| {
         let mut last = None;
