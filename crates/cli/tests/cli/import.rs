@@ -76,6 +76,7 @@ fn file_becomes_a_configuration_that_passes_the_check() {
     stdout: strategy = "digitalocean"
     stdout: token = { env = "DO_TOKEN" }
     stdout: tag_name = "shop"
+    stderr: trunkline: warning: 1 of 4 topologies are switched off · stdout · read the comments in the result
     "#);
     let dir = TempDir::new().unwrap();
     fs::write(dir.path().join("runtime.exs"), RUNTIME).unwrap();
@@ -146,6 +147,7 @@ fn topologies_that_elixir_merges_are_switched_off_with_their_lines() {
     stdout: query = "staging.internal"
     stdout: enabled = false
     stdout: # switched off: runtime.exs:3, runtime.exs:6 configure it, and Elixir merges them · write the merged options, and remove the key enabled
+    stderr: trunkline: warning: 1 of 1 topologies are switched off · stdout · read the comments in the result
     "#);
     assert_snapshot!(merged("config :libcluster, topologies: [web: [strategy: Cluster.Strategy.Gossip]]"), @r#"
     exit 0
@@ -161,6 +163,7 @@ fn topologies_that_elixir_merges_are_switched_off_with_their_lines() {
     stdout: strategy = "gossip"
     stdout: enabled = false
     stdout: # switched off: runtime.exs:3, runtime.exs:6 configure it, and Elixir merges them · write the merged options, and remove the key enabled
+    stderr: trunkline: warning: 2 of 2 topologies are switched off · stdout · read the comments in the result
     "#);
     let queries = "config :shop, dns_cluster_query: \"staging.internal\"\nconfig :shop, :dns_cluster_query, query()\n";
     assert!(

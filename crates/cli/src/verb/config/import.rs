@@ -30,20 +30,19 @@ const SOURCE: &str = "A running node, name@host, or a file such as config/runtim
 pub(crate) fn run(args: &Args, cx: &Context) -> Result<ExitCode, Failure> {
     let imported = import::read(&args.peer, cx)?;
     match &args.output {
-        Some(file) => {
-            write(file, &imported.toml())?;
-            if let (off @ 1.., all) = imported.off() {
-                let what = format!("{off} of {all} topologies are switched off");
-                Failure::operation(
-                    what,
-                    file.display().to_string(),
-                    "read the comments in the file",
-                )
-                .warn();
-            }
-        }
+        Some(file) => write(file, &imported.toml())?,
         None if args.json.json => output::json(&imported.json())?,
         None => output::text(&imported.toml())?,
+    }
+
+    // `config check` accepts such a file, and stdout may go to a file that the user doesn't read.
+    if let (off @ 1.., all) = imported.off()
+        && !args.json.json
+    {
+        let what = format!("{off} of {all} topologies are switched off");
+        let file = args.output.as_deref().unwrap_or(Path::new("stdout"));
+        let cure = "read the comments in the result";
+        Failure::operation(what, file.display().to_string(), cure).warn();
     }
     output::done()
 }
