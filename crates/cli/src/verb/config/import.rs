@@ -40,7 +40,10 @@ pub(crate) fn run(args: &Args, cx: &Context) -> Result<ExitCode, Failure> {
         && !args.json.json
     {
         let what = format!("{off} of {all} topologies are switched off");
-        let file = args.output.as_deref().unwrap_or(Path::new("stdout"));
+        let file = args
+            .output
+            .as_deref()
+            .unwrap_or_else(|| Path::new("stdout"));
         let cure = "read the comments in the result";
         Failure::operation(what, file.display().to_string(), cure).warn();
     }
