@@ -28,7 +28,6 @@ fn every_figure_has_a_row_for_each_pair_that_supports_it() {
     let nodes = [
         "rust multi",
         "rust current",
-        "rust own",
         "rust-otp multi",
         "rust-otp current",
         "otp-rust multi",
@@ -46,6 +45,6 @@ fn every_figure_has_a_row_for_each_pair_that_supports_it() {
     }
     let bare = ["tokio multi", "tokio current"];
     assert_eq!(rows("transfer"), [&nodes[..], &bare].concat());
-    assert_eq!(rows("idle"), nodes[..5]);
+    assert_eq!(rows("idle"), nodes[..4]);
     assert!(rows("pingpong").contains(&"tokio current".to_owned()));
 }
