@@ -25,6 +25,8 @@ jobs:
       options: --privileged --init --cgroupns=host --volume /tmp
     steps:
       - uses: actions/checkout@v6
+        with:
+          fetch-depth: 0
       - uses: ./.github/actions/prepare
         with:
           cache: ${{ matrix.part }}
@@ -36,6 +38,8 @@ jobs:
       PROPTEST_RNG_SEED: 1
     steps:
       - uses: actions/checkout@v6
+        with:
+          fetch-depth: 0
       - run: rustup update stable
       - uses: Swatinem/rust-cache@v2
       - run: ulimit -n 4096 && cargo test --locked --no-fail-fast

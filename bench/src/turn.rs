@@ -395,7 +395,7 @@ mod tests {
 
     #[test]
     fn pool_has_the_bounds_of_the_example() {
-        let example = include_str!("../../crates/cluster/examples/interest.rs");
+        let example = include_str!("../../crates/trunkline/examples/interest.rs");
         assert!(example.contains(&format!(r#""payout", {THREADS}, run);"#)));
         assert!(example.contains(&format!(r#""payout", {WAITING});"#)));
     }

@@ -8,7 +8,7 @@ use anyhow::{Result, bail};
 
 use crate::run::root;
 
-const CRATES: &[Layers] = &[DISCOVERY, NODE, CLUSTER, AGENT, CLI];
+const CRATES: &[Layers] = &[DISCOVERY, NODE, CLUSTER, LIBRARY, AGENT, CLI];
 
 const DISCOVERY: Layers = Layers {
     root: "crates/discovery/src/lib.rs",
@@ -100,9 +100,9 @@ const NODE: Layers = Layers {
 };
 
 const CLUSTER: Layers = Layers {
-    root: "crates/cluster/src/lib.rs",
+    root: "crates/trunkline/src/lib.rs",
     modules: &[
-        // What keeps a member connected. It begins with other nodes and how to reach them.
+        // Other nodes, and how to reach them.
         "phrases",
         "lock",
         "remote/cookie_forms",
@@ -142,17 +142,23 @@ const CLUSTER: Layers = Layers {
         "cluster/first_round",
         "cluster/plan_questions",
         "cluster",
+    ],
+    exceptions: &[],
+    machines: &[],
+};
+
+const LIBRARY: Layers = Layers {
+    root: "crates/trunkline/src/lib.rs",
+    modules: &[
         "low_level",
-        // The library for Rust programs.
-        "library/exception",
-        "library/error",
-        "library/convert",
-        "library/elixir",
-        "library/topology",
-        "library/server",
-        "library/pubsub",
-        "library/node",
-        "library",
+        "exception",
+        "error",
+        "convert",
+        "elixir",
+        "topology",
+        "server",
+        "pubsub",
+        "node",
         "guide",
     ],
     exceptions: &[],

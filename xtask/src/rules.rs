@@ -32,6 +32,18 @@ const ARROWS: &[(&str, &[&str])] = &[
         &["etf", "proto", "reconcile", "tls", "node", "discovery"],
     ),
     (
+        "trunkline",
+        &[
+            "etf",
+            "proto",
+            "reconcile",
+            "tls",
+            "node",
+            "discovery",
+            "cluster",
+        ],
+    ),
+    (
         "agent",
         &[
             "etf",
@@ -41,6 +53,7 @@ const ARROWS: &[(&str, &[&str])] = &[
             "node",
             "discovery",
             "cluster",
+            "trunkline",
         ],
     ),
     (
@@ -53,6 +66,7 @@ const ARROWS: &[(&str, &[&str])] = &[
             "node",
             "discovery",
             "cluster",
+            "trunkline",
             "agent",
         ],
     ),
@@ -85,7 +99,7 @@ fn our_dependencies(manifest: &str) -> impl Iterator<Item = &str> {
         .take_while(|line| !line.starts_with('['))
         .filter_map(|line| line.split(['.', ' ', '=']).next())
         .filter_map(|name| match name {
-            "trunkline" => Some("cluster"),
+            "trunkline" => Some(name),
             _ => name.strip_prefix("trunkline-"),
         })
 }
@@ -222,7 +236,7 @@ mod tests {
                         trunkline-etf = { path = \"x\" }\nbytes = \"1\"\n[dev-dependencies]\ntrunkline-node = \"1\"\n";
         assert_eq!(
             our_dependencies(manifest).collect::<Vec<_>>(),
-            ["cluster", "etf"]
+            ["trunkline", "etf"]
         );
     }
 

@@ -6,8 +6,8 @@ use std::time::Duration;
 use anyhow::{Result, ensure};
 use serde::Serialize;
 use trunkline::Node;
-use trunkline::eval::Route;
-use trunkline::health::{LinkState, Reading};
+use trunkline_cluster::eval::Route;
+use trunkline_cluster::health::{LinkState, Reading};
 use trunkline_interop::otp::{Epmd, Otp};
 use trunkline_proto::NodeName;
 

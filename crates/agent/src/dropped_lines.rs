@@ -1,5 +1,4 @@
-//! Counts the log lines that this process has dropped. For Trunkline's own crates, and no part of
-//! the stable API.
+//! Counts the log lines that this process has dropped.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 

@@ -1,5 +1,4 @@
 //! An HTTP server with limits, so that slow and idle clients can't use up the file descriptors.
-//! For Trunkline's own crates: it is no part of the stable API.
 
 use std::collections::VecDeque;
 use std::future::poll_fn;

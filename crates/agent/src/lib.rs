@@ -1,7 +1,9 @@
 //! The agent of Trunkline. It serves one BEAM node: it finds the node's peers, has the node connect
 //! to them, and reports the state.
 //!
-//! `trunkline-discovery` finds peers, `trunkline-node` probes them, and the crate `trunkline`
+//! This crate is internal and has no stable API. Programs use the crate `trunkline`.
+//!
+//! `trunkline-discovery` finds peers, `trunkline-node` probes them, and `trunkline-cluster`
 //! connects them. This crate adds the configuration, the admin address and the unix socket.
 //!
 //! | module | holds |
@@ -27,15 +29,11 @@ pub mod admin;
 mod check;
 mod configuration;
 mod discover;
-#[doc(hidden)]
 pub mod dropped_lines;
 mod error;
-#[doc(hidden)]
 pub mod events;
-#[doc(hidden)]
 pub mod health;
 mod hooks;
-#[doc(hidden)]
 pub mod http;
 pub mod identity;
 mod local_agent;
@@ -43,7 +41,6 @@ mod metrics;
 mod names;
 mod os;
 mod page;
-#[doc(hidden)]
 pub mod release;
 pub mod service;
 pub mod socket;

@@ -27,7 +27,7 @@ use axum::{Json, Router};
 use tokio::net::UnixListener;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
-use trunkline::NodeEnvironment;
+use trunkline_cluster::NodeEnvironment;
 use trunkline_proto::Cookie;
 
 use crate::admin::routes;
@@ -39,7 +39,6 @@ pub use crate::local_agent::{
 pub use crate::os::{Folders, is_isolated};
 use crate::release::RemoteFlags;
 use crate::state::LiveStatus;
-#[doc(hidden)]
 pub use crate::status::way::Way;
 use crate::tls::{KNOWS_BOTH, TlsFiles};
 use crate::view::View;

@@ -1,5 +1,4 @@
-//! Names the algorithms of certificates in messages. For Trunkline's own crates, and no part of the
-//! stable API.
+//! Names the algorithms of certificates in messages.
 
 use alloc::format;
 use alloc::string::{String, ToString as _};

@@ -1,7 +1,5 @@
 //! Keeps text from outside from forging a log line, steering a terminal or reversing what follows
 //! it.
-//!
-//! For Trunkline's own crates: this module is no part of the promise of compatibility.
 
 use alloc::string::String;
 

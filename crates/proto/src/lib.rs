@@ -1,5 +1,7 @@
 //! The Erlang distribution protocol of OTP 25 to 29, without I/O.
 //!
+//! This crate is internal and has no stable API. Programs use the crate `trunkline`.
+//!
 //! This crate uses no socket, clock, task or randomness: bytes, time and challenges are arguments.
 //! `trunkline-node` drives it over real connections.
 //!
@@ -66,11 +68,9 @@ extern crate alloc;
 #[cfg(test)]
 extern crate std;
 
-#[doc(hidden)]
 pub mod algorithms;
 pub mod conn;
 pub mod control;
-#[doc(hidden)]
 pub mod control_chars;
 mod cookie;
 mod creation;
@@ -80,7 +80,6 @@ mod flags;
 pub mod handshake;
 mod name;
 mod reason;
-#[doc(hidden)]
 pub mod redact;
 mod time;
 mod tls;

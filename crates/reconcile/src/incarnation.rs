@@ -35,9 +35,7 @@ pub(crate) enum Check {
 }
 
 impl Engine {
-    /// The creation in this peer's last greeting, unless a link has come up since. No part of the
-    /// stable API.
-    #[doc(hidden)]
+    /// The creation in this peer's last greeting, unless a link has come up since.
     pub fn creation(&self, name: &NodeName) -> Option<Creation> {
         let peer = self.peers.get(name)?;
         peer.creation.filter(|_| peer.incarnation.read)

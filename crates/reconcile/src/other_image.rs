@@ -1,7 +1,5 @@
 //! Recognises a Fly Machine that runs another image of the same app. Its node has another name by
 //! design, so a dial that fails there is no fault. The same holds for a runner of FLAME.
-//!
-//! For Trunkline's own crates: this module is no part of the promise of compatibility.
 
 use alloc::format;
 use alloc::string::String;

@@ -1,5 +1,4 @@
-//! Finds the certificate that ends first in a node's chains. For Trunkline's own crates, and no
-//! part of the stable API.
+//! Finds the certificate that ends first in a node's chains.
 
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 
@@ -34,7 +33,6 @@ pub struct Earliest {
 
 impl Tls {
     /// The certificates that the files hold now. `None` when a file can't be read.
-    #[doc(hidden)]
     #[must_use]
     pub fn held(&self) -> Option<Vec<Held>> {
         let own = self.certfiles().into_iter().map(|file| (file, true));

@@ -1,5 +1,7 @@
 //! Distribution over TLS as `-proto_dist inet_tls` speaks it, without the connection.
 //!
+//! This crate is internal and has no stable API. Programs use the crate `trunkline`.
+//!
 //! [`Tls`] holds the certificates that a node shows and those that it trusts. [`calling`] and
 //! [`called`] begin a handshake with it, which the caller carries out over a socket; [`explain`]
 //! names the reason when that fails. Ciphers, versions and the check of host names are OTP's: see

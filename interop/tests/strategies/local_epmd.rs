@@ -243,7 +243,11 @@ async fn node_with_tls_or_an_allow_list_counts_as_visible_after_one_greeting() -
         let (name, port) = (node.name().parse()?, port.parse()?);
         let deadline = Instant::now() + PATIENCE;
         // On a busy machine a greeting can run out of time.
-        while trunkline::Epmd.is_hidden(&me, &name, ip, port).await != Some(false) {
+        while trunkline_cluster::Epmd
+            .is_hidden(&me, &name, ip, port)
+            .await
+            != Some(false)
+        {
             assert!(Instant::now() < deadline, "{name} stays unknown");
             tokio::time::sleep(Duration::from_secs(1)).await;
         }

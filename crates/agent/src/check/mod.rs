@@ -63,9 +63,7 @@ pub fn check(file: Option<(&Path, &str)>, env: &Env) -> Checked {
     check_with_fallback(file, None, env)
 }
 
-/// As [`check`], with the topologies for a file that has none. No part of the promise of
-/// compatibility.
-#[doc(hidden)]
+/// As [`check`], with the topologies for a file that has none.
 pub fn check_with_fallback(
     file: Option<(&Path, &str)>,
     fallback: Option<Fallback>,

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Deserializer, de};
 use toml::{Table, Value};
-use trunkline::MIN_DEAD_AFTER;
+use trunkline_cluster::MIN_DEAD_AFTER;
 use trunkline_discovery::Env;
 use trunkline_discovery::config::{Field, Millis, read};
 

@@ -1,7 +1,6 @@
 //! Rewrites messages about a topology for a user who wrote it in Elixir.
 
-/// `message` with Elixir in place of the TOML in it. No part of the promise of compatibility.
-#[doc(hidden)]
+/// `message` with Elixir in place of the TOML in it.
 pub fn in_elixir(message: &str) -> String {
     let mut rest = message;
     let mut written = String::new();

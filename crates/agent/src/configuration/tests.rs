@@ -13,7 +13,7 @@ fn load(text: &str, vars: &[(&str, &str)]) -> Result<AgentConfig, ConfigError> {
     fs::write(&file, text).unwrap();
     let env: Env = vars.iter().copied().collect();
     let loaded = AgentConfig::load(Some(&file), &env).and_then(|config| {
-        config.build(&trunkline::build_cx(env))?;
+        config.build(&trunkline_cluster::build_cx(env))?;
         Ok(config)
     });
     loaded.map_err(|mut error| {

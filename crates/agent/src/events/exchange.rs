@@ -20,8 +20,9 @@ use futures_util::FutureExt as _;
 use serde::{Deserialize, Serialize};
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
-use trunkline::eval::{Program, Route, millis, node_names};
-use trunkline::{ClusterEvent, NodeEnvironment, Term, atom};
+use trunkline::{Term, atom};
+use trunkline_cluster::eval::{Program, Route, millis, node_names};
+use trunkline_cluster::{ClusterEvent, NodeEnvironment};
 use trunkline_node::{Exception, Message, Process, RpcError};
 use trunkline_proto::NodeName;
 
@@ -256,7 +257,6 @@ impl From<Unasked> for Reply {
 
 impl LocalAgent {
     /// Its records for this query of [`Merged`](super::Merged).
-    #[doc(hidden)]
     pub async fn records(&self, query: &str) -> Reply {
         let path = format!("/api/v1/records?{query}");
         let sent_ms = now_ms();

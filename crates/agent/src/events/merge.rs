@@ -7,7 +7,7 @@ use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use tokio::time::Instant;
-use trunkline::eval::{Hop, Misses, WalkLimits, walk};
+use trunkline_cluster::eval::{Hop, Misses, WalkLimits, walk};
 use trunkline_proto::NodeName;
 
 use super::exchange::{MAX_BYTES, Reply, Request, Unasked};

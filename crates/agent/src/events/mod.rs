@@ -30,7 +30,7 @@ use axum::Router;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
-use trunkline::Cluster;
+use trunkline_cluster::Cluster;
 use trunkline_discovery::Env;
 
 pub(crate) use self::exchange::answer;

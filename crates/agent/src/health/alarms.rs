@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 
 use tokio::time::Instant;
-use trunkline::{Cluster, ClusterEvent};
+use trunkline_cluster::{Cluster, ClusterEvent};
 use trunkline_proto::control_chars::escape;
 
 use super::{ActiveAlarm, code};

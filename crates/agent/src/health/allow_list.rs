@@ -7,7 +7,7 @@ use std::time::Duration;
 use futures_util::FutureExt as _;
 use tokio::time::sleep;
 use trunkline::Term;
-use trunkline::attached::Sampler;
+use trunkline_cluster::Sampler;
 use trunkline_proto::NodeName;
 
 use super::code::PROBES_REFUSED;

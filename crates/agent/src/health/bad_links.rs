@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use tokio::time::Instant;
-use trunkline::health::{LinkHealth, LinkState, Links};
+use trunkline_cluster::health::{LinkHealth, LinkState, Links};
 
 use super::ActiveAlarm;
 use super::code::{LINK_SATURATED, LINK_STALLED};

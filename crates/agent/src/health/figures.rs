@@ -1,6 +1,6 @@
 //! The figures of a link as text.
 
-use trunkline::health::LinkHealth;
+use trunkline_cluster::health::LinkHealth;
 
 use crate::status::duration;
 

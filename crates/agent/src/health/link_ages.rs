@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
-use trunkline::Cluster;
-use trunkline::attached::Sampler;
-use trunkline::health::note_ages;
+use trunkline_cluster::Cluster;
+use trunkline_cluster::Sampler;
+use trunkline_cluster::health::note_ages;
 
 use super::UNTIL_ANSWERED;
 

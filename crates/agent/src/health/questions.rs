@@ -5,9 +5,9 @@ use std::fmt::Display;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
-use trunkline::attached::Sampler;
-use trunkline::eval::Route;
-use trunkline::health::{LinkHealth, LinkState, Links};
+use trunkline_cluster::Sampler;
+use trunkline_cluster::eval::Route;
+use trunkline_cluster::health::{LinkHealth, LinkState, Links};
 use trunkline_node::RpcError;
 use trunkline_proto::NodeName;
 

@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::time::{Instant, sleep};
-use trunkline::ClusterEvent;
-use trunkline::attached::Sampler;
-use trunkline::health::{LinkHealth, LinkState, Links, Reading};
+use trunkline_cluster::ClusterEvent;
+use trunkline_cluster::Sampler;
+use trunkline_cluster::health::{LinkHealth, LinkState, Links, Reading};
 use trunkline_node::RpcError;
 use trunkline_reconcile::Event;
 
@@ -191,7 +191,7 @@ async fn read(health: &LiveHealth, sampler: &Sampler, bad: &Mutex<BadLinks>) {
 #[cfg(test)]
 mod tests {
     use tokio::sync::mpsc;
-    use trunkline::health::LinkHealth;
+    use trunkline_cluster::health::LinkHealth;
 
     use super::*;
 

@@ -7,9 +7,9 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep, timeout};
-use trunkline::ClusterEvent;
 use trunkline::Term;
-use trunkline::attached::Sampler;
+use trunkline_cluster::ClusterEvent;
+use trunkline_cluster::Sampler;
 use trunkline_node::RpcError;
 use trunkline_proto::{Reason, Step};
 

@@ -4,7 +4,7 @@ use std::time::SystemTime;
 
 use serde::Serialize;
 use serde_json::{Value, json};
-use trunkline::ClusterEvent;
+use trunkline_cluster::ClusterEvent;
 use trunkline_proto::control_chars::is_control;
 use trunkline_reconcile::Event;
 

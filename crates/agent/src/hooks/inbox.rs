@@ -7,8 +7,8 @@ use std::time::SystemTime;
 use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::time::{Instant, sleep_until};
 use tokio_util::sync::CancellationToken;
-use trunkline::planned::{LATE, is_closed};
-use trunkline::{Cluster, ClusterEvent};
+use trunkline_cluster::planned::{LATE, is_closed};
+use trunkline_cluster::{Cluster, ClusterEvent};
 use trunkline_reconcile::Event;
 
 pub(super) struct Inbox {

@@ -13,7 +13,7 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
-use trunkline::ClusterEvent;
+use trunkline_cluster::ClusterEvent;
 use trunkline_discovery::config::SecretText;
 
 use self::batch::Batch;

@@ -1,9 +1,7 @@
 //! The name and the cookie of the node that the agent serves. `order` in `name.rs` and in
 //! `cookie.rs` lists their sources.
 
-#[doc(hidden)]
 pub mod cookie;
-#[doc(hidden)]
 pub mod name;
 pub(crate) mod rotation;
 
@@ -21,7 +19,6 @@ use trunkline_proto::NodeName;
 use self::name::{Asker, Unnamed};
 use crate::configuration::{AgentConfig, ConfigError, Mode, NodeOptions};
 use crate::names::registered::visible_nodes;
-#[doc(hidden)]
 pub use crate::release;
 
 /// The node's name and its source.
@@ -59,7 +56,7 @@ pub fn build_cx(env: &Env) -> Result<BuildCx, ConfigError> {
     let epmd_port = epmd_port(env)?;
     Ok(BuildCx {
         epmd_port,
-        ..trunkline::build_cx(env.clone())
+        ..trunkline_cluster::build_cx(env.clone())
     })
 }
 
@@ -221,12 +218,10 @@ pub fn cookie(
 }
 
 /// The cookies in the order in which to try them: that of [`cookie()`], then the old one from its
-/// place `old` ([`AgentConfig::old_cookie`]), if it is another. The file `flag` replaces both. No
-/// part of the promise of compatibility.
+/// place `old` ([`AgentConfig::old_cookie`]), if it is another. The file `flag` replaces both.
 ///
 /// # Errors
 /// As [`cookie()`].
-#[doc(hidden)]
 pub fn cookies(
     env: &Env,
     flag: Option<&Path>,

@@ -1,6 +1,4 @@
 //! Decides the node's name. `order` lists the sources for each verb, as `docs/identity.md` does.
-//!
-//! For Trunkline's own crates: this module is no part of the promise of compatibility.
 
 use trunkline_discovery::dns::Family;
 use trunkline_discovery::platform::{self, Env, NameOptions, NameSource, Named, PlatformError};

@@ -41,8 +41,7 @@ pub struct LocalAgent {
     socket: PathBuf,
 }
 
-/// An agent on this host that runs, but doesn't answer. No part of the promise of compatibility.
-#[doc(hidden)]
+/// An agent on this host that runs, but doesn't answer.
 #[derive(Clone, Debug)]
 pub struct SilentAgent {
     socket: PathBuf,
@@ -181,12 +180,10 @@ impl LocalAgent {
     }
 
     /// The agent for a command that is part of the release in the folder `release`: that release's,
-    /// else the only one that isn't known to serve another. No part of the promise of
-    /// compatibility.
+    /// else the only one that isn't known to serve another.
     ///
     /// # Errors
     /// When there is none, or more than one, or it doesn't answer.
-    #[doc(hidden)]
     pub async fn own(release: Option<&Path>, folders: &Folders) -> Result<Self, LocalError> {
         let (mut all, mut silent) = Self::look(folders, TIMEOUT).await;
         if let Some(release) = release {
@@ -245,7 +242,6 @@ impl LocalAgent {
     }
 
     /// The agents that answer within `limit`, and those that don't.
-    #[doc(hidden)]
     pub async fn look(folders: &Folders, limit: Duration) -> (Vec<Self>, Vec<SilentAgent>) {
         let asked = folders.sockets().into_iter().map(async |socket| {
             let answer = Self::at(&socket, limit).await;
@@ -282,7 +278,6 @@ impl LocalAgent {
     }
 
     /// Whether its node runs from the folder `root`, which has no symbolic link.
-    #[doc(hidden)]
     pub fn serves_release(&self, root: &Path) -> bool {
         let own = self.status.node.release.as_deref().map(Path::new);
         own.is_some_and(|own| own.canonicalize().is_ok_and(|own| own == root))
@@ -297,20 +292,17 @@ impl LocalAgent {
     }
 
     /// Whether one of its topologies lists `peer`.
-    #[doc(hidden)]
     pub fn lists(&self, peer: &NodeName) -> bool {
         let mut peers = self.status.topologies.iter().flat_map(|it| &it.peers);
         peers.any(|it| it.node == peer.as_str())
     }
 
     /// Whether its node is connected to `peer`.
-    #[doc(hidden)]
     pub fn has_link_to(&self, peer: &NodeName) -> bool {
         self.status.links.iter().any(|link| link == peer.as_str())
     }
 
     /// The same agent with its present status.
-    #[doc(hidden)]
     pub async fn again(&self) -> io::Result<Self> {
         Self::at(&self.socket, TIMEOUT).await
     }
@@ -323,14 +315,12 @@ impl LocalAgent {
     }
 
     /// The key `health` of its status. Empty from an older agent.
-    #[doc(hidden)]
     pub fn health(&self) -> Health {
         let status = serde_json::from_str::<FullStatus>(&self.json);
         status.ok().and_then(|it| it.health).unwrap_or_default()
     }
 
     /// The key `contested_port` of its status.
-    #[doc(hidden)]
     pub fn contested_port(&self) -> Option<u16> {
         serde_json::from_str::<FullStatus>(&self.json)
             .ok()?
@@ -347,11 +337,10 @@ impl LocalAgent {
     }
 
     /// Its cookies: the new and the old one while it has two, else that of
-    /// [`cookie`](Self::cookie). Its node may have either. No part of the promise of compatibility.
+    /// [`cookie`](Self::cookie). Its node may have either.
     ///
     /// # Errors
     /// When the agent no longer answers.
-    #[doc(hidden)]
     pub async fn cookies(&self) -> io::Result<Vec<Cookie>> {
         let (200, body) = self.request("/api/v1/cookies").await? else {
             // An older agent has only one.
@@ -365,7 +354,6 @@ impl LocalAgent {
     }
 
     /// The flags with which another BEAM reaches its node. Empty from an older agent.
-    #[doc(hidden)]
     pub async fn remote_flags(&self) -> RemoteFlags {
         let body = get(&self.socket, "/api/v1/flags").await.unwrap_or_default();
         serde_json::from_slice(&body).unwrap_or_default()
@@ -373,7 +361,6 @@ impl LocalAgent {
 
     /// Where it dials `node` now. `None` from an older agent, and for a node that is neither its
     /// own nor a peer.
-    #[doc(hidden)]
     pub async fn way_to(&self, node: &NodeName) -> Option<Way> {
         // Other characters have a meaning in a request.
         let is_plain = |c: char| c.is_ascii_alphanumeric() || "@.:-_".contains(c);

@@ -4,7 +4,7 @@ use std::fmt;
 
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::DescriptorEncoder;
-use trunkline::health::{LinkHealth, LinkState, Links};
+use trunkline_cluster::health::{LinkHealth, LinkState, Links};
 
 use super::Lines;
 

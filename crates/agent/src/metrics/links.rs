@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use trunkline::{Cluster, ClusterEvent};
+use trunkline_cluster::{Cluster, ClusterEvent};
 use trunkline_reconcile::Event;
 
 /// A copy of the counters.

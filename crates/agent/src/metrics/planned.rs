@@ -5,7 +5,7 @@ use std::fmt;
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{DescriptorEncoder, prometheus_text};
 use prometheus_client::registry::Registry;
-use trunkline::Cluster;
+use trunkline_cluster::Cluster;
 use trunkline_reconcile::Status;
 
 use super::Lines;

@@ -3,7 +3,7 @@
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::time::Duration;
 
-use trunkline::own_name::probe;
+use trunkline_cluster::own_name::probe;
 use trunkline_node::Target;
 use trunkline_node::epmd::client::{QueryError, names, port_please};
 use trunkline_node::probe::{Depth, Greeting, ProbeConfig};

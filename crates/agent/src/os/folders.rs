@@ -123,9 +123,7 @@ impl Folders {
 }
 
 /// The tests of the command set this, because a developer's own agent may run beside them. The
-/// command then finds agents only in `$XDG_RUNTIME_DIR`, and reads no configuration in `/etc`. No
-/// part of the stable API.
-#[doc(hidden)]
+/// command then finds agents only in `$XDG_RUNTIME_DIR`, and reads no configuration in `/etc`.
 pub fn is_isolated() -> bool {
     std::env::var_os("TRUNKLINE_TEST_ISOLATED").is_some()
 }

@@ -6,8 +6,8 @@ use axum::body::Bytes;
 use serde::Serialize;
 use tokio::sync::watch;
 use tokio::time::sleep;
-use trunkline::attached::Sampler;
-use trunkline::eval::Route;
+use trunkline_cluster::Sampler;
+use trunkline_cluster::eval::Route;
 use trunkline_proto::NodeName;
 
 use super::json_event;

@@ -22,7 +22,7 @@ use tokio::sync::{Notify, watch};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until};
 use tokio_util::sync::CancellationToken;
-use trunkline::attached::Sampler;
+use trunkline_cluster::Sampler;
 
 use crate::events::{Store, now_ms};
 use crate::status::FullStatus;

@@ -1,7 +1,5 @@
 //! What a release says about its node: in its command, the variables with flags for `erl`,
 //! `vm.args`, `env.sh` and `releases/COOKIE`.
-//!
-//! For Trunkline's own crates: this module is no part of the promise of compatibility.
 
 mod beam;
 mod env_sh;

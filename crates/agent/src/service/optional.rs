@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use tokio::net::TcpListener;
 use tokio::time::{Instant, sleep};
-use trunkline::Cluster;
+use trunkline_cluster::Cluster;
 use trunkline_discovery::platform::Env;
 
 use super::start_log::log_admin;

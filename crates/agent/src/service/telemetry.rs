@@ -1,10 +1,9 @@
-//! What the Elixir package passes on to `:telemetry`. For Trunkline's own crates, and no part of
-//! the promise of compatibility.
+//! What the Elixir package passes on to `:telemetry`.
 
 use std::collections::BTreeMap;
 
 use serde::Serialize;
-use trunkline::ClusterEvent;
+use trunkline_cluster::ClusterEvent;
 use trunkline_reconcile::{Alarm, Event};
 
 use super::Agent;

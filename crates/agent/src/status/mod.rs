@@ -254,7 +254,7 @@ impl ReasonStatus {
     /// Why the agent isn't attached to its node. The agent's cookie is from `cookie_source`.
     pub(crate) fn of_local_node(reason: &Reason, cookie_source: &str) -> Self {
         let mut shown = Self::from(reason);
-        trunkline::own_name::cure_for_local_node(reason).clone_into(&mut shown.cure);
+        trunkline_cluster::own_name::cure_for_local_node(reason).clone_into(&mut shown.cure);
         if *reason == Reason::CookieMismatch {
             "the node refuses the agent's cookie".clone_into(&mut shown.text);
             shown.cure = format!("put the node's cookie into {cookie_source}");
@@ -394,7 +394,6 @@ pub(crate) fn unlisted(peers: &[engine::PeerStatus]) -> Vec<PeerStatus> {
 }
 
 /// Milliseconds in their two largest units: `3 d 4 h`, `12 min 5 s`.
-#[doc(hidden)]
 pub fn duration(ms: u64) -> String {
     let seconds = ms / 1000;
     let minutes = seconds / 60;

@@ -1,5 +1,4 @@
-//! The JSON of `/api/v1/way`. For Trunkline's own crates, and no part of the promise of
-//! compatibility.
+//! The JSON of `/api/v1/way`.
 
 use std::net::IpAddr;
 

@@ -9,7 +9,7 @@ use std::time::Duration;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
-use trunkline::eval::Program;
+use trunkline_cluster::eval::Program;
 use trunkline_etf::{Atom, Pid, Term};
 use trunkline_node::{Message, Process, RpcError};
 use trunkline_proto::NodeName;

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use tokio::time::{sleep, timeout};
-use trunkline::eval::{Program, Route, member_names, millis};
+use trunkline_cluster::eval::{Program, Route, member_names, millis};
 use trunkline_etf::{Pid, Term};
 use trunkline_node::{Node, Process, RpcError};
 use trunkline_proto::NodeName;

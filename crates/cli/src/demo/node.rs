@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::time::{Instant, sleep};
-use trunkline::{Cluster, ClusterConfig, ClusterEvent, RustNode};
+use trunkline_cluster::{Cluster, ClusterConfig, ClusterEvent, RustNode};
 use trunkline_discovery::Env;
 use trunkline_discovery::strategies::{self, Topology};
 use trunkline_node::probe::ProbeConfig;
@@ -110,7 +110,7 @@ fn topology(setup: &NodeSetup) -> Result<Topology, String> {
         ),
         ("resource_types".to_owned(), vec!["a".to_owned()].into()),
     ]);
-    let cx = trunkline::build_cx(Env::from_process());
+    let cx = trunkline_cluster::build_cx(Env::from_process());
     strategies::build("demo", &table, &cx).map_err(|why| why.to_string())
 }
 

@@ -10,9 +10,9 @@ use std::mem;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use trunkline::eval::Route;
-use trunkline::planned::is_before_child;
 use trunkline_agent::socket::LocalAgent;
+use trunkline_cluster::eval::Route;
+use trunkline_cluster::planned::is_before_child;
 use trunkline_proto::{NodeName, Reason, Step};
 use trunkline_reconcile::{bridge, other_image};
 

@@ -10,8 +10,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, SystemTime};
 
 use futures_util::{StreamExt as _, stream};
-use trunkline::eval::{Program, Route, member_names, millis};
-use trunkline::health::{LinkHealth, LinkState, Links, Reading};
+use trunkline_cluster::eval::{Program, Route, member_names, millis};
+use trunkline_cluster::health::{LinkHealth, LinkState, Links, Reading};
 use trunkline_node::RpcError;
 use trunkline_proto::NodeName;
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use futures_util::{StreamExt as _, stream};
-use trunkline::eval::Route;
+use trunkline_cluster::eval::Route;
 use trunkline_node::RpcError;
 use trunkline_proto::NodeName;
 

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use trunkline::eval::{member_names, node_names};
+use trunkline_cluster::eval::{member_names, node_names};
 use trunkline_etf::Term;
 use trunkline_proto::NodeName;
 

@@ -2,8 +2,8 @@
 
 use std::time::{Duration, Instant};
 
-use trunkline::eval::Route;
-use trunkline::health::Overload;
+use trunkline_cluster::eval::Route;
+use trunkline_cluster::health::Overload;
 use trunkline_node::RpcError;
 
 /// A member fails when a call waits this long. The agent's alarm has the same limit.

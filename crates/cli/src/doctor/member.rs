@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use trunkline::health::Links;
+use trunkline_cluster::health::Links;
 use trunkline_node::RpcError;
 use trunkline_proto::NodeName;
 

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use trunkline::eval::{Program, Route, millis};
+use trunkline_cluster::eval::{Program, Route, millis};
 use trunkline_etf::Term;
 use trunkline_proto::NodeName;
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
 use tokio::time::timeout;
-use trunkline::eval::Route;
+use trunkline_cluster::eval::Route;
 use trunkline_node::{Node, RpcError, Target};
 use trunkline_proto::{Flags, NodeName};
 

@@ -10,7 +10,7 @@ use std::sync::mpsc;
 use std::thread;
 use std::time::{Duration, SystemTime};
 
-use trunkline::planned::Dump;
+use trunkline_cluster::planned::Dump;
 use trunkline_discovery::platform::Env;
 
 use super::child::Child;

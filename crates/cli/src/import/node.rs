@@ -1,7 +1,7 @@
 //! Reads the topologies of a running node. The node runs one short program for it, and nothing
 //! changes there.
 
-use trunkline::eval::{Program, Route, millis};
+use trunkline_cluster::eval::{Program, Route, millis};
 use trunkline_etf::Term;
 use trunkline_node::{Node, RpcError};
 use trunkline_proto::Reason;

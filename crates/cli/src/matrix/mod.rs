@@ -6,8 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
 use serde::Serialize;
-use trunkline::health::{LinkState, Links};
 use trunkline_agent::health::figures::phrases;
+use trunkline_cluster::health::{LinkState, Links};
 use trunkline_proto::NodeName;
 
 pub(crate) use self::survey::survey;

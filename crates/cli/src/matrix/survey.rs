@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use trunkline::eval::{Hop, Route, WalkLimits, walk};
-use trunkline::health::{LinkState, Reading};
+use trunkline_cluster::eval::{Hop, Route, WalkLimits, walk};
+use trunkline_cluster::health::{LinkState, Reading};
 use trunkline_node::RpcError;
 use trunkline_proto::NodeName;
 

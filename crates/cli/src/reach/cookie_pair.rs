@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use trunkline::cookie_forms::{forms, is_form_of};
+use trunkline_cluster::cookie_forms::{forms, is_form_of};
 use trunkline_discovery::platform::FoundCookie;
 use trunkline_node::{Node, Target};
 use trunkline_proto::{Cookie, NodeName, Reason};

@@ -4,7 +4,7 @@
 use std::time::Instant;
 
 use futures_util::future::{BoxFuture, FutureExt as _};
-use trunkline::eval::{Dial, Route};
+use trunkline_cluster::eval::{Dial, Route};
 use trunkline_node::{Node, RpcError, Target};
 use trunkline_proto::{NodeName, Reason};
 

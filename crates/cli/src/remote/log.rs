@@ -3,7 +3,7 @@
 //! OTP sends such events to the node of the group leader. Ours runs on the shell's own node, so
 //! `log.erl` adds a handler there.
 
-use trunkline::eval::{Program, Route};
+use trunkline_cluster::eval::{Program, Route};
 use trunkline_etf::{Atom, Term};
 use trunkline_node::RpcError;
 

@@ -1,6 +1,6 @@
 //! The shell on the node, and the messages to and from its group leader in `shell.erl`.
 
-use trunkline::eval::{Program, Route};
+use trunkline_cluster::eval::{Program, Route};
 use trunkline_etf::{Pid, Term};
 use trunkline_node::{Message, Node, Process, RpcError};
 

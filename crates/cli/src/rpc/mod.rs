@@ -5,7 +5,7 @@ mod language;
 
 use std::time::Duration;
 
-use trunkline::eval::{Program, Route, millis};
+use trunkline_cluster::eval::{Program, Route, millis};
 use trunkline_etf::Term;
 use trunkline_node::{Node, RpcError};
 

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::{Duration, Instant};
 
-use trunkline::eval::{Hop, routes};
-use trunkline::health::{LinkState, Links, Overload, Reading};
+use trunkline_cluster::eval::{Hop, routes};
+use trunkline_cluster::health::{LinkState, Links, Overload, Reading};
 
 use super::listed::Listed;
 use super::sample::Sample;
@@ -365,7 +365,7 @@ impl Cluster {
 
 #[cfg(test)]
 mod tests {
-    use trunkline::health::LinkHealth;
+    use trunkline_cluster::health::LinkHealth;
 
     use super::*;
 

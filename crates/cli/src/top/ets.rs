@@ -1,6 +1,6 @@
 //! Reads the largest ETS tables of one member.
 
-use trunkline::eval::{Program, Route};
+use trunkline_cluster::eval::{Program, Route};
 use trunkline_etf::Term;
 use trunkline_node::RpcError;
 

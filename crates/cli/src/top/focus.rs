@@ -4,7 +4,7 @@ use std::convert::Infallible;
 use std::time::{Duration, Instant};
 
 use tokio::time::sleep;
-use trunkline::eval::{Dial as _, Route};
+use trunkline_cluster::eval::{Dial as _, Route};
 use trunkline_etf::Pid;
 use trunkline_node::{Node, RpcError};
 use trunkline_proto::NodeName;

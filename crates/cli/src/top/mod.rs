@@ -2,7 +2,7 @@
 
 /// The program in a file of this folder. It runs at high priority if its variable `High` is true
 /// and the run queue is long, because it would otherwise wait for the whole queue after each time
-/// slice. The limit is that of `trunkline::health::Overload`.
+/// slice. The limit is that of `trunkline_cluster::health::Overload`.
 ///
 /// A pass over all processes or tables keeps the application off a scheduler. So it gets `High`
 /// only after the overload has lasted.

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
-use trunkline::eval::{Program, Route, member_names};
-use trunkline::health::Overload;
+use trunkline_cluster::eval::{Program, Route, member_names};
+use trunkline_cluster::health::Overload;
 use trunkline_etf::Term;
 use trunkline_node::RpcError;
 

@@ -1,6 +1,6 @@
 //! The process on a member that scans its processes: `scanner.erl`.
 
-use trunkline::eval::{Program, Route};
+use trunkline_cluster::eval::{Program, Route};
 use trunkline_etf::{Pid, Term};
 use trunkline_node::{Node, Process, RpcError};
 use trunkline_proto::NodeName;

@@ -4,8 +4,8 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use serde::Serialize;
-use trunkline::MemberError;
-use trunkline::attached::membership;
+use trunkline_cluster::MemberError;
+use trunkline_cluster::membership;
 use trunkline_node::Node;
 use trunkline_proto::NodeName;
 use trunkline_reconcile::Membership;

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::process::ExitCode;
 
 use serde::Serialize;
-use trunkline::eval::{Route, node_names};
+use trunkline_cluster::eval::{Route, node_names};
 use trunkline_etf::Term;
 use trunkline_node::{Node, RpcError};
 use trunkline_proto::{NodeName, Reason};

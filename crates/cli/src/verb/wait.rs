@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use serde::Serialize;
 use tokio::time::{sleep, timeout};
-use trunkline::eval::member_names;
 use trunkline_agent::socket::{Folders, LocalAgent, LocalError};
+use trunkline_cluster::eval::member_names;
 use trunkline_node::{Node, RpcError};
 use trunkline_proto::NodeName;
 

@@ -27,7 +27,6 @@ impl NodeEnvironment {
     }
 
     /// Makes the agent use the cookie that the node uses now. Returns whether it is another one.
-    #[doc(hidden)]
     pub async fn follow_cookie(&self) -> bool {
         match self.session() {
             Some(session) => session.cookie.follow_node(&session.beam).await,
@@ -36,7 +35,6 @@ impl NodeEnvironment {
     }
 
     /// Who has which cookie, while the agent has two. Empty until that has been read.
-    #[doc(hidden)]
     pub fn cookie_owners(&self) -> CookieOwners {
         let session = self.session();
         session
@@ -45,13 +43,11 @@ impl NodeEnvironment {
     }
 
     /// A new process on the hidden node with which the agent is attached. `None` while it isn't.
-    #[doc(hidden)]
     pub fn agent_process(&self) -> Option<trunkline_node::Process> {
         Some(self.beam()?.node.process())
     }
 
     /// See [`super::Attached::resolver`].
-    #[doc(hidden)]
     pub fn resolver(&self) -> Arc<dyn Resolve> {
         Arc::clone(&self.resolver)
     }

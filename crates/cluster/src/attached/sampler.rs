@@ -34,8 +34,7 @@ pub struct Sample {
     pub uptime: Option<Duration>,
     /// Its major release of OTP, such as `27`.
     pub otp_release: Option<String>,
-    /// Whether it is a Rust node. The agent's page uses it. It is not part of the stable API.
-    #[doc(hidden)]
+    /// Whether it is a Rust node. The agent's page uses it.
     pub is_rust: bool,
 }
 
@@ -120,7 +119,6 @@ impl Sampler {
 
     /// Runs `work` with the route to the last member of `hops`, or to the local node if there is
     /// none. Each call may take `limit`. `None` while the agent isn't attached.
-    #[doc(hidden)]
     pub async fn with_route<T>(
         &self,
         hops: &[NodeName],

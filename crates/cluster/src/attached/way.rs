@@ -13,7 +13,6 @@ const MODULE_LIMIT: Duration = Duration::from_secs(1);
 impl NodeEnvironment {
     /// The address and the port at which the agent is attached. `None` while it isn't, because
     /// another process may have that port by now.
-    #[doc(hidden)]
     pub fn way_to_node(&self) -> Option<Target> {
         let local = self.session()?.local;
         Some(Target {
@@ -23,7 +22,6 @@ impl NodeEnvironment {
     }
 
     /// Whether the agent has found the node in EPMD, and the node finds its peers that way too.
-    #[doc(hidden)]
     pub fn needs_epmd(&self) -> bool {
         self.session().is_some_and(|it| {
             let port = it.local.target.port.or(it.probing.peer_port);
@@ -33,7 +31,6 @@ impl NodeEnvironment {
 
     /// `peer` with what the node's flags or its `-epmd_module` add. `None` while the agent isn't
     /// attached.
-    #[doc(hidden)]
     pub async fn way_to_peer(&self, mut peer: Target) -> Option<Target> {
         let session = self.session()?;
         peer.port = peer.port.or(session.probing.peer_port);

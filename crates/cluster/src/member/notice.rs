@@ -222,7 +222,7 @@ fn pairs(items: &[Term]) -> impl Iterator<Item = (NodeName, u64)> {
 }
 
 /// Sends the notice from a Rust node to those of `peers` that it is visibly connected to.
-pub(crate) fn send_from(node: &Node, notice: &Notice, peers: &[NodeName]) {
+pub fn send_from(node: &Node, notice: &Notice, peers: &[NodeName]) {
     let sender = node.process();
     let message = notice.to_term();
     let receiver = Atom::new(RECEIVER).expect("the name is short");

@@ -3,8 +3,6 @@
 //! The handshake takes each character of the cookie's atom as one byte (`dist_util:gen_digest/2`).
 //! With a UTF-8 locale or `+fnu` the node decodes `-setcookie`, so it digests Latin-1. Otherwise it
 //! digests the bytes as given. A node that has decoded a character above 255 completes no handshake.
-//!
-//! For Trunkline's own crates: this module is no part of the promise of compatibility.
 
 use trunkline_proto::Cookie;
 

@@ -1,5 +1,4 @@
-//! Tells two nodes with one name from one node with two addresses. For Trunkline's own crates, and
-//! no part of the stable API.
+//! Tells two nodes with one name from one node with two addresses.
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;

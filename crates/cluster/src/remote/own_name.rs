@@ -1,4 +1,4 @@
-//! The names of our hidden nodes. For Trunkline's own crates, and no part of the stable API.
+//! The names of our hidden nodes.
 //!
 //! Every name begins with `rem-`, because hash rings (libring, Cachex) count all other hidden nodes
 //! as members. A list of `net_kernel:allow/1` may have only the old name, which lacks that prefix.

@@ -4,7 +4,7 @@ use std::cell::RefCell;
 use std::time::Duration;
 
 use tokio::time::timeout;
-use trunkline::{Change, MemberEvent};
+use trunkline_cluster::{Change, MemberEvent};
 use trunkline_discovery::config::Millis;
 use trunkline_discovery::dns::{Said, Verdict};
 use trunkline_discovery::error::DnsFailure;
@@ -13,7 +13,8 @@ use trunkline_discovery::port_mapper::MapperFailure;
 use trunkline_discovery::{DiscoverError, HealthCheck};
 use trunkline_node::SystemResolver;
 
-use crate::pretend::{Stage, name, topology, until};
+use crate::pretend::{Stage, name, topology};
+use crate::wait::until;
 
 const LIMIT: Duration = Duration::from_secs(60);
 

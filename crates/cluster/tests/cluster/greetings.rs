@@ -9,14 +9,16 @@ use tokio::io::copy_bidirectional;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::Semaphore;
 use tokio::task::JoinHandle;
-use trunkline::{Joins, Member as _, MemberEvents, RustNode, term};
+use trunkline_cluster::{Joins, Member as _, MemberEvents, RustNode};
+use trunkline_etf::term;
 use trunkline_node::Node;
 use trunkline_node::epmd::server::Server;
 use trunkline_node::probe::ProbeConfig;
 use trunkline_proto::{Cookie, Reason};
 use trunkline_reconcile::{Attempt, Dial, Proof};
 
-use crate::pretend::{name, until};
+use crate::pretend::name;
+use crate::wait::until;
 
 const HERE: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
 const COOKIE: &str = "a cookie of Rust nodes";

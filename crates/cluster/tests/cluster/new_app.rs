@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use trunkline::Change;
+use trunkline_cluster::Change;
 use trunkline_discovery::dns::{Said, Verdict};
 use trunkline_discovery::error::DnsFailure;
 use trunkline_discovery::{DiscoverError, Env};

@@ -2,13 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
-use std::time::Duration;
 
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use tokio::sync::{Notify, mpsc};
-use trunkline::planned::{Notice, Word};
-use trunkline::{Cluster, ClusterConfig, Member, MemberError, MemberEvent};
+use trunkline_cluster::planned::{Notice, Word};
+use trunkline_cluster::{Cluster, ClusterConfig, Member, MemberError, MemberEvent};
 use trunkline_discovery::health::CheckKind;
 use trunkline_discovery::strategies::Topology;
 use trunkline_discovery::{BuiltSource, DiscoverError, HealthCheck, Source, SourceCx};
@@ -317,16 +316,4 @@ impl Member for Lent {
 
 pub(crate) fn name(text: &str) -> NodeName {
     text.parse().unwrap()
-}
-
-/// Waits until `holds` returns true, at most a minute.
-pub(crate) async fn until(holds: impl Fn() -> bool) {
-    let waiting = async {
-        while !holds() {
-            tokio::time::sleep(Duration::from_millis(10)).await;
-        }
-    };
-    tokio::time::timeout(Duration::from_secs(60), waiting)
-        .await
-        .expect("it never came to hold");
 }

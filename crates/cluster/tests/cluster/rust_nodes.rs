@@ -2,7 +2,7 @@
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
-use trunkline::{Cluster, ClusterConfig, RustNode};
+use trunkline_cluster::{Cluster, ClusterConfig, RustNode};
 use trunkline_discovery::Env;
 use trunkline_discovery::strategies;
 use trunkline_node::Node;
@@ -10,7 +10,8 @@ use trunkline_node::epmd::server::Server;
 use trunkline_node::probe::ProbeConfig;
 use trunkline_proto::{Cookie, NodeName};
 
-use crate::pretend::{name, until};
+use crate::pretend::name;
+use crate::wait::until;
 
 const HERE: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
 
@@ -30,7 +31,7 @@ async fn start(epmd: &Server, i: u8) -> Cluster {
         ..ProbeConfig::new(name(&format!("trunkline-probe-n{i}@127.0.0.1")))
     };
     let options = "strategy = 'epmd'\nhosts = ['n1@127.0.0.1', 'n2@127.0.0.1', 'n3@127.0.0.1']";
-    let cx = trunkline::build_cx(Env::from_process());
+    let cx = trunkline_cluster::build_cx(Env::from_process());
     let topology = strategies::build("all", &options.parse().unwrap(), &cx).unwrap();
     let (member, events) = RustNode::new(node, probing);
     Cluster::start(me, member, events, ClusterConfig::new(vec![topology]))

@@ -9,7 +9,7 @@ use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
-use trunkline::{Cluster, ClusterConfig, Member, MemberError, MemberEvent};
+use trunkline_cluster::{Cluster, ClusterConfig, Member, MemberError, MemberEvent};
 use trunkline_discovery::strategies::Topology;
 use trunkline_discovery::{BuiltSource, DiscoverError, Poll, PollCx, Polling};
 use trunkline_proto::{Creation, NodeName};
@@ -17,7 +17,7 @@ use trunkline_reconcile::evidence::{Answer, Kind, Peer};
 use trunkline_reconcile::sharing::{Entry, Question};
 use trunkline_reconcile::{Attempt, Dial, Proof};
 
-use crate::pretend::until;
+use crate::wait::until;
 
 /// All nodes, with the entries of their agents.
 #[derive(Clone, Debug, Default)]

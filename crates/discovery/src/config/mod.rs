@@ -4,11 +4,9 @@ mod address;
 pub mod duration;
 mod nearest;
 mod read;
-#[doc(hidden)]
 pub mod references;
 mod renewable;
 mod secret;
-#[doc(hidden)]
 pub mod wording;
 
 use std::sync::Arc;
@@ -118,8 +116,7 @@ impl ConfigError {
         self
     }
 
-    /// The same error with both clauses passed through `reword`. For Trunkline's own crates.
-    #[doc(hidden)]
+    /// The same error with both clauses passed through `reword`.
     #[must_use]
     pub fn reworded(mut self, reword: impl Fn(&str) -> String) -> Self {
         self.what = reword(&self.what);
@@ -166,8 +163,7 @@ impl ConfigError {
         Self::new(place, Some(key), format!("unknown key {key}"), cure)
     }
 
-    /// Users look for this setting beside their query. For Trunkline's own crates.
-    #[doc(hidden)]
+    /// Users look for this setting beside their query.
     pub fn misplaced_dead_after(place: impl Into<String>) -> Self {
         let cure = "move it to config :trunkline in Elixir, to [engine] in trunkline.toml, \
                     or to the node's builder in Rust";

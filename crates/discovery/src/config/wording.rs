@@ -1,7 +1,5 @@
 //! The texts about options that code reads back, because the released types have no field for
 //! these facts. `tests/discovery/wording.rs` compares the readers with the strategies' options.
-//!
-//! For Trunkline's own crates: this module is no part of the promise of compatibility.
 
 use super::Field;
 

@@ -60,9 +60,6 @@ pub fn own_name(names: Vec<Names>, release: Option<&Basename>) -> NameOptions {
 }
 
 /// Whether only the release's name tells which of the topologies names the node on this platform.
-///
-/// For Trunkline's own crates: no part of the promise of compatibility.
-#[doc(hidden)]
 pub fn depends_on_release(names: &[Names], platform: Option<Platform>) -> bool {
     let each: Vec<_> = names.iter().cloned().flat_map(Names::each).collect();
     let basename = |release| own_name(each.clone(), release).basename_on(platform);

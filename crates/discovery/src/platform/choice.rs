@@ -184,8 +184,6 @@ const TOKEN: &str = "DIGITALOCEAN_TOKEN";
 
 impl Detected {
     /// Whether only a token shows the platform, so that the cloud of a topology is more certain.
-    /// For Trunkline's own crates.
-    #[doc(hidden)]
     pub fn is_guess(&self) -> bool {
         self.because == TOKEN
     }

@@ -104,8 +104,7 @@ pub enum PlatformError {
 }
 
 impl PlatformError {
-    /// Whether it is the error of a host of no known platform. For Trunkline's own crates.
-    #[doc(hidden)]
+    /// Whether it is the error of a host of no known platform.
     pub const fn is_without_platform(&self) -> bool {
         matches!(self, Self::NoPlatform | Self::NotListed | Self::NoRoute)
     }

@@ -55,8 +55,7 @@ pub fn query(app: &str) -> String {
     format!("{app}.internal")
 }
 
-/// What the variables add to the advice on a failed dial. For Trunkline's own crates.
-#[doc(hidden)]
+/// What the variables add to the advice on a failed dial.
 pub fn host(env: &Env) -> Host {
     let word = |text| Some(Basename::sanitize(text).ok()?.to_string());
     let of_machine = ["FLY_MACHINE_ID", "FLY_ALLOC_ID", "FLY_REGION"].into_iter();

@@ -48,8 +48,7 @@ pub fn is_own_address(ip: IpAddr) -> bool {
     ip.is_loopback() || address_towards(ip).is_ok_and(|from| from == ip)
 }
 
-/// Whether this host has the name. For Trunkline's own crates.
-#[doc(hidden)]
+/// Whether this host has the name.
 pub fn is_own_name(name: &str) -> bool {
     is_name_of(&rustix::system::uname().nodename().to_string_lossy(), name)
 }
@@ -226,8 +225,7 @@ fn is_routable(ip: &IpAddr) -> bool {
 
 /// `alive` with the host that OTP adds to a name without one: the short host name, or the long one
 /// with `RELEASE_DISTRIBUTION=name`. `None` if this host has no long name. OTP doesn't start such a
-/// node either. For Trunkline's own crates.
-#[doc(hidden)]
+/// node either.
 pub fn completed(alive: &str, env: &Env) -> Option<NodeName> {
     let uname = rustix::system::uname();
     let host = uname.nodename().to_string_lossy();

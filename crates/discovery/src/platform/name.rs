@@ -138,8 +138,7 @@ pub async fn name(env: &Env, options: &NameOptions) -> Result<Named, PlatformErr
 }
 
 /// As [`name`], with an address of the `preferred` family where a topology lists both, and with the
-/// reason why a host of no platform has no name. For Trunkline's own crates.
-#[doc(hidden)]
+/// reason why a host of no platform has no name.
 pub async fn name_preferring(
     env: &Env,
     options: &NameOptions,

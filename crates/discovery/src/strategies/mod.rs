@@ -55,13 +55,10 @@ use toml::Table;
 #[cfg(feature = "digitalocean")]
 pub use digitalocean::LABELS as DROPLET_LABELS;
 #[cfg(feature = "postgres")]
-#[doc(hidden)]
 pub use postgres::url as postgres_url;
-#[doc(hidden)]
 pub use topology::own_machine::wait_for_own_machine;
 #[cfg(feature = "http-client")]
 pub use topology::provider;
-#[doc(hidden)]
 pub use topology::references;
 pub use topology::substitutes::{instead, renamed};
 pub use topology::{Topology, build};

@@ -1,7 +1,7 @@
 //! A node that shares a running database with other nodes does not leave them.
 
 use anyhow::Result;
-use trunkline::{AttachConfig, Attached, Member as _};
+use trunkline_cluster::{AttachConfig, Attached, Member as _};
 use trunkline_interop::otp::{Epmd, Otp, Release};
 use trunkline_interop::ra;
 use trunkline_proto::Cookie;

@@ -7,7 +7,7 @@ use anyhow::Result;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinHandle;
-use trunkline::{AttachConfig, Attached, Joins, Member as _, MemberEvent, MemberEvents};
+use trunkline_cluster::{AttachConfig, Attached, Joins, Member as _, MemberEvent, MemberEvents};
 use trunkline_interop::otp::{Epmd, Otp};
 use trunkline_interop::scripted::greeting;
 use trunkline_proto::{Cookie, Flags, Reason};

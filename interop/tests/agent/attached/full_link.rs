@@ -2,7 +2,8 @@
 
 use anyhow::Result;
 use rustix::process::Signal;
-use trunkline::{AttachConfig, Attached, Member as _, MemberEvent, Tls};
+use trunkline::Tls;
+use trunkline_cluster::{AttachConfig, Attached, Member as _, MemberEvent};
 use trunkline_interop::certificates::{Certificates, arguments};
 use trunkline_interop::otp::{Epmd, Otp};
 use trunkline_proto::{Cookie, NodeName};

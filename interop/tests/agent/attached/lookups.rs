@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 
 use anyhow::Result;
-use trunkline::attached::{AttachConfig, Attached};
+use trunkline_cluster::{AttachConfig, Attached};
 use trunkline_interop::otp::Epmd;
 use trunkline_proto::Cookie;
 

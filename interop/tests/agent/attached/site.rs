@@ -7,7 +7,7 @@ use anyhow::Result;
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use tokio::sync::mpsc;
-use trunkline::{AttachConfig, Attached, Cluster, ClusterConfig, ClusterEvent};
+use trunkline_cluster::{AttachConfig, Attached, Cluster, ClusterConfig, ClusterEvent};
 use trunkline_discovery::strategies::Topology;
 use trunkline_discovery::{BuiltSource, Source, SourceCx};
 use trunkline_interop::otp::{Epmd, Otp, Release};

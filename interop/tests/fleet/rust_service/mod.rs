@@ -37,7 +37,7 @@ fn singleton_runs_once_in_a_deploy_and_leaves_a_deleted_droplet() {
 fn guide_shows_the_examples() {
     let read = |path: &str| std::fs::read_to_string(workspace::root().join(path)).unwrap();
     for name in ["counter", "service"] {
-        let example = read(&format!("crates/cluster/examples/{name}.rs"));
+        let example = read(&format!("crates/trunkline/examples/{name}.rs"));
         let (_, code) = example.split_once("\n\n").unwrap();
         let block = format!("```rust,no_run\n{code}```\n");
         assert!(read("docs/guides/rust-services.md").contains(&block));

@@ -50,7 +50,7 @@ fn guides_example_joins_both_images_of_an_app_without_a_warning() -> Result<()> 
         .split_once("## Join the cluster\n\n```rust\n")
         .unwrap();
     let (code, _) = section.split_once("```").unwrap();
-    assert!(include_str!("../../../../crates/cluster/examples/join.rs").contains(code));
+    assert!(include_str!("../../../../crates/trunkline/examples/join.rs").contains(code));
 
     let app = |name| App {
         name,

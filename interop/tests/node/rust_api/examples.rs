@@ -1,4 +1,4 @@
-//! The programs of `crates/cluster/examples` do what their comments say.
+//! The programs of `crates/trunkline/examples` do what their comments say.
 
 use std::process::Command;
 

@@ -4,7 +4,7 @@
 //! again. Only an agent's alarm names the cause. Older agents have the same words in a line of the
 //! log.
 
-use trunkline::phrases::{DUPLICATE, DUPLICATE_OVER};
+use trunkline_cluster::phrases::{DUPLICATE, DUPLICATE_OVER};
 
 use super::causes::{bare_draft, outcome};
 use super::losses::{CASCADE, Loss};

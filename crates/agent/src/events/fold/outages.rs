@@ -7,7 +7,7 @@
 
 use std::collections::BTreeMap;
 
-use trunkline::phrases::WAITING;
+use trunkline_cluster::phrases::WAITING;
 
 use super::causes::{bare_draft, consequence, leaver, outcome};
 use super::losses::{Loss, take_cuts};

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use trunkline::phrases::{AND, BROKEN, EFFECTS, HELD_BACK, REFUSED, REPAIRED};
+use trunkline_cluster::phrases::{AND, BROKEN, EFFECTS, HELD_BACK, REFUSED, REPAIRED};
 
 use super::absence::AFTERMATH;
 use super::causes::{self, GLOBAL_GIVES_UP, are_cuts, bare_draft, outcome};

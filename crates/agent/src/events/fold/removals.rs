@@ -3,7 +3,7 @@
 //! To OTP these losses look like a `disconnect_node/1` by a healthy node. Only the agent's line in
 //! the log names the cause.
 
-use trunkline::phrases::{ASKED_TO_LEAVE, DISCONNECTED, WAS_DROPPED, old_drop};
+use trunkline_cluster::phrases::{ASKED_TO_LEAVE, DISCONNECTED, WAS_DROPPED, old_drop};
 
 use super::absence::{AFTERMATH, Absence};
 use super::causes::{add_cuts, bare_draft, leaver};

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use trunkline::phrases::ABOUT_PEER;
+use trunkline_cluster::phrases::ABOUT_PEER;
 
 use super::routine::{Routine, found, newcomers};
 use super::{All, Draft, Seen, words};

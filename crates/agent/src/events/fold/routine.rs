@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
-use trunkline::phrases::{
+use trunkline_cluster::phrases::{
     CANNOT_CONNECT, LEAVING, NODES_LISTED, ONE_LISTED, RIGHT_AGAIN, UNREADY, WITHOUT_SELF,
 };
 

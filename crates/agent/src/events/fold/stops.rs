@@ -1,7 +1,7 @@
 //! What the records show of how a node stopped or exited. They never show why: a deploy and
 //! `System.stop(1)` look alike to the peers.
 
-use trunkline::phrases::THE_NODE;
+use trunkline_cluster::phrases::THE_NODE;
 
 use super::causes::leaver;
 use super::{All, Draft, SKEW, Seen, words};

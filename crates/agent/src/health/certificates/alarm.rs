@@ -7,7 +7,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use futures_util::FutureExt as _;
 use futures_util::future::join_all;
 use tokio::time::{Instant, sleep};
-use trunkline::attached::Sampler;
+use trunkline_cluster::Sampler;
 use trunkline_node::Tls;
 use trunkline_node::chain::Held;
 use trunkline_proto::NodeName;

@@ -10,7 +10,7 @@ mod alarm;
 use std::collections::BTreeMap;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use trunkline::eval::{Program, Route};
+use trunkline_cluster::eval::{Program, Route};
 use trunkline_node::RpcError;
 pub use trunkline_node::chain::Earliest;
 use trunkline_node::chain::Held;

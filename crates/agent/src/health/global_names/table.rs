@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeSet, HashMap};
 
-use trunkline::eval::{Program, Route, node_names};
 use trunkline::{Pid, Term};
+use trunkline_cluster::eval::{Program, Route, node_names};
 use trunkline_node::RpcError;
 use trunkline_proto::NodeName;
 

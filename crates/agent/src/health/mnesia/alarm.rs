@@ -8,8 +8,8 @@ use futures_util::FutureExt as _;
 use futures_util::future::join_all;
 use tokio::time::{Instant, sleep};
 use trunkline::Term;
-use trunkline::attached::Sampler;
-use trunkline::eval::node_names;
+use trunkline_cluster::Sampler;
+use trunkline_cluster::eval::node_names;
 use trunkline_proto::NodeName;
 
 use super::{Apart, Database, apart, describe, read};

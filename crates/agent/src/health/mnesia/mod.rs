@@ -9,7 +9,7 @@ mod alarm;
 use std::collections::BTreeSet;
 
 use trunkline::Term;
-use trunkline::eval::{Route, node_names};
+use trunkline_cluster::eval::{Route, node_names};
 use trunkline_node::RpcError;
 use trunkline_proto::NodeName;
 

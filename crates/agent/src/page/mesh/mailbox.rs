@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use tokio::time::Instant;
-use trunkline::eval::{Program, Route};
+use trunkline_cluster::eval::{Program, Route};
 
 static SCAN: Program = Program::new(include_str!("mailbox.erl"));
 

@@ -12,9 +12,9 @@ use std::time::Duration;
 
 use serde::Serialize;
 use tokio::time::Instant;
-use trunkline::attached::{Sample, Sampler};
-use trunkline::eval::{Hop, Misses, WalkLimits, walk};
-use trunkline::health::Reading;
+use trunkline_cluster::eval::{Hop, Misses, WalkLimits, walk};
+use trunkline_cluster::health::Reading;
+use trunkline_cluster::{Sample, Sampler};
 use trunkline_proto::NodeName;
 
 use self::mailbox::{Mailbox, Scans};
@@ -319,7 +319,7 @@ impl State {
 
 #[cfg(test)]
 mod tests {
-    use trunkline::health::{LinkHealth, LinkState};
+    use trunkline_cluster::health::{LinkHealth, LinkState};
 
     use super::*;
 

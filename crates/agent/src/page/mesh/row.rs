@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use serde::Serialize;
 use tokio::time::Instant;
-use trunkline::health::{LinkHealth, LinkState, Links};
+use trunkline_cluster::health::{LinkHealth, LinkState, Links};
 use trunkline_proto::NodeName;
 
 use crate::status::millis;

@@ -4,9 +4,9 @@
 use std::time::SystemTime;
 
 use futures_util::FutureExt as _;
-use trunkline::eval::Program;
 use trunkline_agent::health::certificates::{expiring, read};
 use trunkline_agent::health::code::CERTIFICATE_EXPIRES;
+use trunkline_cluster::eval::Program;
 use trunkline_node::Tls;
 
 use crate::console::output::{counted, list};

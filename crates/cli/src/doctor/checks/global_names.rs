@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use futures_util::{StreamExt as _, stream};
 use trunkline::Pid;
-use trunkline::eval::Route;
 use trunkline_agent::health::code::GLOBAL_DISAGREES;
 use trunkline_agent::health::global_names::{
     Comparison, MAX_NAMES, Table, Tables, Unread, compare, is_alive, read,
 };
+use trunkline_cluster::eval::Route;
 use trunkline_proto::NodeName;
 
 use super::global::GLOBAL;

@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use trunkline::cookie_forms::forms;
 use trunkline_agent::identity::cookie::MAKE_EQUAL;
+use trunkline_cluster::cookie_forms::forms;
 use trunkline_discovery::platform::{FoundCookie, Weakness};
 use trunkline_proto::NodeName;
 

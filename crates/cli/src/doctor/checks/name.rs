@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::{StreamExt as _, stream};
-use trunkline::duplicates;
+use trunkline_cluster::duplicates;
 use trunkline_node::probe::Depth;
 use trunkline_proto::{NameForm, Reason};
 

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use futures_util::{StreamExt as _, stream};
-use trunkline::eval::Route;
+use trunkline_cluster::eval::Route;
 use trunkline_etf::Term;
 use trunkline_node::RpcError;
 use trunkline_proto::NodeName;

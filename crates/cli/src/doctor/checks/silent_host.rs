@@ -1,9 +1,9 @@
 //! Tells a host that has stopped answering from a port that was never open. A dial alone can't, but
 //! a link to that host can.
 
-use trunkline::health::LinkState;
 use trunkline_agent::health::Health;
 use trunkline_agent::status::duration;
+use trunkline_cluster::health::LinkState;
 use trunkline_proto::NodeName;
 
 use super::{advice, balancer, broken_paths, other_host};

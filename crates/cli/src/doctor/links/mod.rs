@@ -9,8 +9,8 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use tokio::time::{Instant, sleep};
-use trunkline::eval::{Program, Route, millis};
-use trunkline::health::{LinkState, Reading};
+use trunkline_cluster::eval::{Program, Route, millis};
+use trunkline_cluster::health::{LinkState, Reading};
 use trunkline_etf::{Atom, Term};
 use trunkline_proto::NodeName;
 

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use trunkline::eval::{Program, millis};
+use trunkline_cluster::eval::{Program, millis};
 use trunkline_etf::{Atom, Term};
 use trunkline_proto::NodeName;
 

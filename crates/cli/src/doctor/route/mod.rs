@@ -13,7 +13,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use futures_util::future::join_all;
-use trunkline::own_name::probe;
+use trunkline_cluster::own_name::probe;
 use trunkline_node::Node;
 use trunkline_node::probe::Depth;
 use trunkline_proto::{NodeName, Reason, Step};

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 use futures_util::future::join_all;
-use trunkline::eval::{Program, member_names, millis, node_names};
+use trunkline_cluster::eval::{Program, member_names, millis, node_names};
 use trunkline_etf::Term;
 use trunkline_node::RpcError;
 use trunkline_proto::{NameForm, NodeName};

@@ -189,9 +189,9 @@ fn text_for_people(
         ""
     };
     line(format_args!("  node: {node}{cookie}{tls}"));
-    if config.joins == trunkline::Joins::Direct {
+    if config.joins == trunkline_cluster::Joins::Direct {
         line(format_args!("  joins: direct, paths are not tested"));
-    } else if config.joins == trunkline::Joins::Tested {
+    } else if config.joins == trunkline_cluster::Joins::Tested {
         line(format_args!("  joins: tested, also before the first dial"));
     }
     if let Some(after) = config.dead_after {

@@ -3,11 +3,11 @@
 use std::path::Path;
 
 use serde::Serialize;
-use trunkline::Joins;
 use trunkline_agent::AgentConfig;
 use trunkline_agent::admin::DEFAULT_LISTEN;
 use trunkline_agent::config::{Checked, Finding};
 use trunkline_agent::status::millis;
+use trunkline_cluster::Joins;
 use trunkline_discovery::strategies::Topology;
 use trunkline_reconcile::OnRemoved;
 

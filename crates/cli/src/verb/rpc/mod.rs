@@ -8,7 +8,7 @@ use std::process::ExitCode;
 use futures_util::future::join_all;
 use serde::Serialize;
 use serde_json::Value;
-use trunkline::eval::member_names;
+use trunkline_cluster::eval::member_names;
 use trunkline_proto::NodeName;
 
 use crate::console::failure::Failure;

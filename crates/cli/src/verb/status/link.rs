@@ -2,10 +2,10 @@
 
 use std::cmp::Reverse;
 
-use trunkline::health::{LinkHealth, LinkState};
 use trunkline_agent::health::Health;
 use trunkline_agent::health::figures::phrases;
 use trunkline_agent::status::{PeerStatus, duration};
+use trunkline_cluster::health::{LinkHealth, LinkState};
 
 use super::text::join;
 

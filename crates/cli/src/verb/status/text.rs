@@ -3,10 +3,10 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use trunkline::health::LinkState;
 use trunkline_agent::health::code::{ADDRESS_GONE, DUPLICATE_NAME, GLOBAL_DISAGREES};
 use trunkline_agent::health::{ActiveAlarm, Health};
 use trunkline_agent::status::{AgentStatus, PeerStatus, SourceStatus, TopologyStatus, duration};
+use trunkline_cluster::health::LinkState;
 
 use super::away::{urgency, why_not};
 use super::link;

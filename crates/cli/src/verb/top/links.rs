@@ -3,8 +3,8 @@
 use std::cmp::Reverse;
 
 use ratatui::text::Line;
-use trunkline::health::{LinkHealth, LinkState};
 use trunkline_agent::health::figures::{bytes, round_trip};
+use trunkline_cluster::health::{LinkHealth, LinkState};
 
 use super::grid::{Cell, Grid};
 use super::table::NOT_CONNECTED;

@@ -22,7 +22,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use serde::Serialize;
-use trunkline::health::Links;
+use trunkline_cluster::health::Links;
 
 use self::table::{Members, Selection};
 use self::view::View;

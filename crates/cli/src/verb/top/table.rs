@@ -2,8 +2,8 @@
 
 use std::cmp::Reverse;
 
-use trunkline::health::{LinkState, Links};
 use trunkline_agent::health::figures::bytes;
+use trunkline_cluster::health::{LinkState, Links};
 
 use super::grid::{Cell, Grid};
 use super::text::{Tone, span};
@@ -243,7 +243,7 @@ pub(super) fn usage_tone(usage: Usage) -> Tone {
 
 #[cfg(test)]
 mod tests {
-    use trunkline::health::LinkHealth;
+    use trunkline_cluster::health::LinkHealth;
 
     use super::*;
 

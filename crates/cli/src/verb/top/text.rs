@@ -2,7 +2,7 @@
 
 use ratatui::style::{Style, Stylize as _};
 use ratatui::text::{Line, Span};
-use trunkline::health::LinkState;
+use trunkline_cluster::health::LinkState;
 
 use crate::console::output::visible;
 

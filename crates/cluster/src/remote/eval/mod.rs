@@ -1,4 +1,4 @@
-//! Runs Erlang on other nodes. For Trunkline's own crates, and no part of the stable API.
+//! Runs Erlang on other nodes.
 //!
 //! No module is loaded on a node, and no node dials another.
 //!
@@ -26,8 +26,8 @@ use trunkline_proto::NodeName;
 pub use self::hop::Hop;
 pub use self::misses::Misses;
 pub use self::program::Program;
-pub(crate) use self::route::NATIVE_MODULE;
-pub use self::route::{Dial, Route};
+
+pub use self::route::{Dial, NATIVE_MODULE, Route};
 pub use self::walk::{WalkLimits, routes, walk};
 
 /// A timeout argument for Erlang functions. They take at most 32 bits.

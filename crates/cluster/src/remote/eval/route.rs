@@ -13,7 +13,7 @@ use super::tree::{atom, call, expr_args, operator, tuple, variable};
 use super::{millis, node_atom, node_names};
 
 /// A Rust node can't evaluate Erlang. It exports functions in this module instead.
-pub(crate) const NATIVE_MODULE: &str = "trunkline";
+pub const NATIVE_MODULE: &str = "trunkline";
 
 type Answer = Result<Term, RpcError>;
 

@@ -1,5 +1,4 @@
-//! The health of a node's links, and its overload. For Trunkline's own crates, and no part of the
-//! stable API.
+//! The health of a node's links, and its overload.
 
 // `links.erl` reads the figures of a link, and `counters.rs` decides its state. `docs/links.md`
 // describes both.

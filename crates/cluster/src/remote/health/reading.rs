@@ -48,7 +48,6 @@ impl Reading {
     }
 
     /// As [`read`](Self::read), and counts the hidden links to `also` as visible.
-    #[doc(hidden)]
     pub async fn read_with(route: Route<'_>, also: &BTreeSet<NodeName>) -> Result<Self, RpcError> {
         let answer = LINKS.run_packed(route).await;
         match answer.map(|it| Self::parse(&it, also)) {

@@ -1,7 +1,5 @@
 //! Options whose value is elsewhere: `{ env = "NAME" }`, `{ file = "/path" }` and
 //! `{ template = "${NAME}.internal" }`. One pass replaces them in the table, before it is parsed.
-//!
-//! This module is for Trunkline's own crates, and no part of the stable API.
 //! [`strategies::build`](crate::strategies::build) uses it for every topology.
 
 mod reference;

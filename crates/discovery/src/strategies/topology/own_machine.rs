@@ -24,8 +24,7 @@ const INTERVAL: Duration = Duration::from_millis(250);
 const LIMIT: Duration = Duration::from_secs(3);
 
 /// Makes the sources that ask DNS for this Fly Machine's own app wait until it lists the machine.
-/// `topology` was built from `table`. For Rust nodes, and no part of the stable API.
-#[doc(hidden)]
+/// `topology` was built from `table`.
 pub fn wait_for_own_machine(mut topology: Topology, table: &Table, cx: &BuildCx) -> Topology {
     let machine = own_machine(&cx.env).filter(|_| matches!(topology.strategy, "dns" | "fly"));
     let Some(((app, ip), resolver)) = machine.and_then(|it| Some((it, resolver(table, cx)?)))

@@ -1,6 +1,4 @@
 //! The references in a topology, whose options depend on its strategy.
-//!
-//! This module is for Trunkline's own crates, and no part of the stable API.
 
 use toml::{Table, Value};
 

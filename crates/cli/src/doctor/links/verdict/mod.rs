@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use trunkline::health::Traffic;
+use trunkline_cluster::health::Traffic;
 use trunkline_proto::NodeName;
 
 /// One or two lost segments are chance.

@@ -1,4 +1,4 @@
-use trunkline::health::Packets;
+use trunkline_cluster::health::Packets;
 
 use super::*;
 

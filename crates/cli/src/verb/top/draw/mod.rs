@@ -6,7 +6,7 @@ use ratatui::layout::{Layout, Rect};
 use ratatui::style::Stylize as _;
 use ratatui::text::Line;
 use ratatui::widgets::Paragraph;
-use trunkline::health::LinkState;
+use trunkline_cluster::health::LinkState;
 
 use super::processes::Order;
 use super::text::{Lines, Tone, height, line, rule, span};

@@ -1,4 +1,0 @@
-//! `trunkline-tls`
-
-mod handshake;
-mod settings;

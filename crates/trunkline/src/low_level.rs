@@ -1,0 +1,30 @@
+//! What lies under a [`Node`](crate::Node): the [`Cluster`] that keeps it connected, and
+//! `core_node`, a node that works with plain terms and finds no peers.
+
+use std::collections::BTreeMap;
+
+pub use trunkline_cluster::{ClusterStatus, Joins};
+pub use trunkline_node as core_node;
+use trunkline_proto::NodeName;
+use trunkline_reconcile::healing::Hold;
+
+/// Discovery and joins of a node, from [`Node::cluster`](crate::Node::cluster). A cheap handle.
+#[derive(Clone, Debug)]
+pub struct Cluster(pub(crate) trunkline_cluster::Cluster);
+
+impl Cluster {
+    /// The present state of the node's sources and peers.
+    pub fn status(&self) -> ClusterStatus {
+        self.0.status()
+    }
+
+    /// For each peer that answers and is not joined yet, the pair or node that holds it back.
+    pub fn held_back(&self) -> BTreeMap<NodeName, Hold> {
+        self.0.held_back()
+    }
+
+    /// Sets how the node is connected to peers from now on. Default: [`Joins::Auto`].
+    pub fn set_joins(&self, joins: Joins) {
+        self.0.set_joins(joins);
+    }
+}

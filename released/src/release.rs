@@ -1,0 +1,2 @@
+/// The commit of the last release.
+pub const RELEASE: &str = "ef7c4025";
