@@ -88,7 +88,7 @@ fn deploy_and_delete(mut service: Service<impl Platform>) {
     }
     // The first Droplet starts its singleton while the others are listed, and their ports closed.
     let logs = service.logs().replacen(
-        " WARN trunkline::library::server::claim: a singleton may start twice: web-2",
+        " WARN trunkline::server::claim: a singleton may start twice: web-2",
         "",
         1,
     );
