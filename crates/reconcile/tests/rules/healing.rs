@@ -35,6 +35,8 @@ struct Cluster {
     silent: BTreeSet<NodeName>,
     /// Paths that drop packets. A link on one stays, and carries nothing.
     broken: BTreeSet<Path>,
+    /// The first node can't open a connection to the second.
+    blocked: Option<(NodeName, NodeName)>,
     /// The broken paths that other agents have found.
     found: BTreeSet<Path>,
     /// Those that agents of our own mesh have found.
@@ -64,6 +66,7 @@ impl Cluster {
             without_agent: BTreeSet::new(),
             silent: BTreeSet::new(),
             broken: BTreeSet::new(),
+            blocked: None,
             found: BTreeSet::new(),
             found_here: BTreeSet::new(),
             mismatched: BTreeSet::new(),
@@ -111,10 +114,9 @@ impl Cluster {
                 self.healing.viewed(now, &node, Some(self.view(&node)));
             }
             Ask::Test { from, to, .. } => {
-                let works = |to: &_| {
-                    !self
-                        .broken
-                        .contains(&Path::new(from.clone(), Clone::clone(to)))
+                let works = |to: &NodeName| {
+                    !self.broken.contains(&Path::new(from.clone(), to.clone()))
+                        && self.blocked != Some((from.clone(), to.clone()))
                 };
                 let reached = to.into_iter().filter(works).collect();
                 self.healing.tested(now, &from, Some(&reached));
@@ -299,6 +301,23 @@ fn path_to_a_later_member_is_tested_once_while_another_path_keeps_a_node_out() {
     let tests_of_1 = cluster.count(|it| matches!(it, Ask::Test { from, .. } if *from == name(1)));
     let tests_of_3 = cluster.count(|it| matches!(it, Ask::Test { from, .. } if *from == name(3)));
     assert_eq!((tests_of_1, tests_of_3), (0, 1));
+}
+
+#[test]
+fn path_that_works_one_way_is_dialled_from_that_side() {
+    let first_dial = |from, to| {
+        let mut cluster = Cluster::new(4, &[&[1, 2, 3], &[4]]);
+        cluster.blocked = Some((name(from), name(to)));
+        cluster.run(10);
+        cluster.assert_mesh(&[1, 2, 3, 4]);
+        cluster.asks.into_iter().find_map(|ask| match ask {
+            Ask::Dial { from, to, .. } => Some((from, BTreeSet::from_iter(to))),
+            _ => None,
+        })
+    };
+    assert_eq!(first_dial(2, 4), Some((name(4), names(&[1, 2, 3]))));
+    // After any other link `global` would make the greater name dial in vain.
+    assert_eq!(first_dial(4, 2), Some((name(2), names(&[4]))));
 }
 
 #[test]
