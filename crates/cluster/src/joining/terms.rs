@@ -26,9 +26,11 @@ pub(super) fn parse_look(answer: &Term, me: &NodeName) -> Option<View> {
         return None;
     }
 
-    let mut view = View::default();
-    view.mesh.nodes = node_names(nodes);
-    view.silent.clone_from(&view.mesh.nodes);
+    let mut view = View {
+        nodes: node_names(nodes),
+        ..View::default()
+    };
+    view.silent.clone_from(&view.nodes);
     for answer in answers.as_list()? {
         let Some([node, found]) = answer.as_tuple() else {
             continue;
@@ -45,7 +47,7 @@ pub(super) fn parse_look(answer: &Term, me: &NodeName) -> Option<View> {
             let found = found.as_list().unwrap_or_default().iter();
             found.for_each(|finding| add_finding(&mut view, finding).unwrap_or_default());
         }
-        view.mesh.agents.insert(node);
+        view.agents.insert(node);
     }
     Some(view)
 }
@@ -57,7 +59,7 @@ fn add_finding(view: &mut View, finding: &Term) -> Option<()> {
     let path = Path::new(parse_name(one)?, parse_name(other)?);
     match rest {
         [] => {
-            view.mesh.broken.insert(path);
+            view.broken.insert(path);
         }
         [refusal] => {
             let known = view.refused.entry(path).or_insert(Refusal::Unknown);
@@ -131,8 +133,8 @@ mod tests {
             ("b@h", Term::atom("none")),
             ("me@h", own),
         ]);
-        assert_eq!((view.mesh.broken, view.refused), (broken, refused));
-        assert_eq!(view.mesh.agents, [name("a@h"), name("me@h")].into());
+        assert_eq!((view.broken, view.refused), (broken, refused));
+        assert_eq!(view.agents, [name("a@h"), name("me@h")].into());
         assert_eq!(view.silent, [name("c@h")].into());
     }
 
@@ -146,7 +148,7 @@ mod tests {
             Term::tuple([binary("a@h"), binary("b@h"), 1.into(), 2.into()]),
         ];
         let view = look(vec![("a@h", Term::list(odd)), ("b@h", Term::from(1))]);
-        assert!(view.mesh.broken.is_empty() && view.refused.is_empty());
-        assert_eq!(view.mesh.agents.len(), 2);
+        assert!(view.broken.is_empty() && view.refused.is_empty());
+        assert_eq!(view.agents.len(), 2);
     }
 }

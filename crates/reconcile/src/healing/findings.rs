@@ -91,7 +91,7 @@ impl Findings {
         };
         let is_read = |node| sides.iter().any(|side| side.nodes.contains(node));
 
-        let tested = views.values().flat_map(|view| &view.mesh.broken);
+        let tested = views.values().flat_map(|view| &view.broken);
         let tested = tested.chain(&self.found).filter(|path| !is_inside(path));
         let tested: BTreeSet<_> = tested.cloned().collect();
 
@@ -122,7 +122,7 @@ impl Findings {
         links: &BTreeSet<NodeName>,
         now: Instant,
     ) {
-        let paths = views.flat_map(|view| &view.mesh.broken);
+        let paths = views.flat_map(|view| &view.broken);
         let own = paths.filter(|it| lacks_link(&self.me, it, links));
         let own: BTreeSet<_> = own.cloned().collect();
         let me = self.me.clone();

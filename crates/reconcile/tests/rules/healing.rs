@@ -122,11 +122,14 @@ impl Cluster {
                 self.healing.tested(now, &from, Some(&reached));
             }
             Ask::Claim { via, .. } => {
-                let mut claims = Claims::default();
-                claims.nodes = self.mesh(&via);
-                if via != self.me {
-                    claims.earlier.clone_from(&self.earlier);
-                }
+                let claims = Claims {
+                    earlier: if via == self.me {
+                        Vec::new()
+                    } else {
+                        self.earlier.clone()
+                    },
+                    nodes: self.mesh(&via),
+                };
                 self.healing.claimed(now, &via, Some(claims));
             }
             Ask::Dial { from, to, .. } => {
@@ -141,28 +144,32 @@ impl Cluster {
     }
 
     fn list(&mut self) {
-        let mut listing = Listing::default();
-        listing.listed = &self.nodes - &self.unlisted;
+        let mut listing = Listing {
+            listed: &self.nodes - &self.unlisted,
+            age: Some(Duration::ZERO),
+            ..Listing::default()
+        };
         listing.listed.remove(&self.me);
-        listing.age = Some(Duration::ZERO);
         self.healing.listed(self.now, listing);
     }
 
     fn view(&self, node: &NodeName) -> View {
-        let mut view = View::default();
-        view.mesh.nodes = self.mesh(node);
+        let mut view = View {
+            nodes: self.mesh(node),
+            ..View::default()
+        };
         let is_silent = |peer: &NodeName| {
             self.silent.contains(peer)
                 || self.broken.contains(&Path::new(node.clone(), peer.clone()))
         };
         view.silent = self.peers(node).into_iter().filter(is_silent).collect();
-        view.mesh.agents = &(&view.mesh.nodes - &view.silent) - &self.without_agent;
+        view.agents = &(&view.nodes - &view.silent) - &self.without_agent;
         let found = if *node == self.me {
             &self.found_here
         } else {
             &self.found
         };
-        view.mesh.broken.clone_from(found);
+        view.broken.clone_from(found);
         view
     }
 

@@ -57,11 +57,13 @@ impl Agent {
     }
 
     fn stopped(&mut self, departed: &[u8], stopped: &[u8]) {
-        let mut listing = Listing::default();
-        listing.stopped = nodes(stopped);
-        listing.listed = &nodes(&[1, 2, 3, 4, 6]) - &nodes(departed);
-        (listing.age, listing.departed) = (Some(Duration::ZERO), nodes(departed));
-        self.tell(Input::Listed(listing));
+        self.tell(Input::Listed(Listing {
+            listed: &nodes(&[1, 2, 3, 4, 6]) - &nodes(departed),
+            age: Some(Duration::ZERO),
+            departed: nodes(departed),
+            stopped: nodes(stopped),
+            ..Listing::default()
+        }));
     }
 
     fn greet(&mut self, peers: &[u8]) {
@@ -109,9 +111,12 @@ fn look(job: &Job, others: &[u8]) -> Option<Outcome> {
     let Job::Ask(Ask::Look { node: asked }) = job else {
         return None;
     };
-    let mut view = View::default();
-    view.mesh.nodes = nodes(if *asked == node(5) { &[5] } else { others });
-    view.mesh.agents = &view.mesh.nodes - &nodes(&[9]);
+    let members = nodes(if *asked == node(5) { &[5] } else { others });
+    let view = View {
+        agents: &members - &nodes(&[9]),
+        nodes: members,
+        ..View::default()
+    };
     Some(Outcome::Looked(Ok(Some(view))))
 }
 

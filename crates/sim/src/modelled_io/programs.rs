@@ -65,7 +65,7 @@ pub(super) fn run(node: usize, job: &Job, began: Instant, shared: &mut Shared) -
             let differ = ends.is_some_and(|(one, two)| shared.otp.is_mismatched(one.0, two.0));
             (QUICK, Outcome::CookiesDiffer(differ))
         }
-        Job::Ask(_) | Job::Knock { .. } => unreachable!("{job:?} is no program"),
+        Job::Ask(Ask::Dial { .. }) | Job::Knock { .. } => unreachable!("{job:?} is no program"),
         Job::Links(peer) => match relay(node, [shared.names.of(node), peer], CLAIM_LIMIT, shared) {
             Ok((peer, took)) => {
                 let links = shared
@@ -137,15 +137,16 @@ fn look(node: usize, name: &NodeName, age: Duration, shared: &mut Shared) -> Pro
     let is_quick = |member: usize| shared.load[peer] + shared.load[member] < SILENCE;
     let answers = |it: &usize| *it == peer || shared.otp.answers(peer, *it) && is_quick(*it);
     let name = |node: &usize| shared.names.of(*node).clone();
-    let mut view = View::default();
-    view.mesh.nodes = members.iter().map(name).collect();
-    view.silent = members.iter().filter(|it| !answers(it)).map(name).collect();
-
     let agents = members.iter().filter(|it| answers(it));
     let agents = agents.filter_map(|it| Some((it, shared.published.get(it)?)));
-    view.mesh.agents = agents.clone().map(|(it, _)| name(it)).collect();
+    let mut view = View {
+        nodes: members.iter().map(name).collect(),
+        agents: agents.clone().map(|(it, _)| name(it)).collect(),
+        silent: members.iter().filter(|it| !answers(it)).map(name).collect(),
+        ..View::default()
+    };
     for (_, (found, refused)) in agents.filter(|(it, _)| **it != node) {
-        view.mesh.broken.extend(found.iter().cloned());
+        view.broken.extend(found.iter().cloned());
         view.refused.extend(refused.clone());
     }
     if shared.mnesia.exists() && peer != node {
@@ -206,10 +207,9 @@ fn claim(
         written,
     });
     queue.splice(place..queue.len().min(place + 1), claim);
-    let mut claims = Claims::default();
-    claims.earlier = queue[..place].iter().map(|it| it.nodes.clone()).collect();
+    let earlier = queue[..place].iter().map(|it| it.nodes.clone()).collect();
     let ends = route.into_iter().filter_map(|it| shared.number_of(it));
     let members = ends.flat_map(|end| shared.otp.links(end).chain([end]));
-    claims.nodes = members.map(|it| shared.names.of(it).clone()).collect();
-    (2 * took, Outcome::Claimed(Some(claims)))
+    let nodes = members.map(|it| shared.names.of(it).clone()).collect();
+    (2 * took, Outcome::Claimed(Some(Claims { earlier, nodes })))
 }

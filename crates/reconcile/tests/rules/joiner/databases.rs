@@ -97,7 +97,7 @@ fn path_to_a_member_that_is_too_slow_for_a_look_is_tested() {
     let mut agent = Agent::new(&[], |job| {
         let mut outcome = beside_mnesia(3)(job)?;
         if let Outcome::Looked(Ok(Some(view))) = &mut outcome {
-            view.silent = &view.mesh.nodes & &nodes(&[3]);
+            view.silent = &view.nodes & &nodes(&[3]);
         }
         Some(outcome)
     });
