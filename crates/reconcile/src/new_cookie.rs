@@ -13,7 +13,13 @@ impl Engine {
         self.advance(now);
         let mut refused = Vec::new();
         for (name, peer) in &self.peers {
-            if let Some(Reason::CookieMismatch | Reason::DiffersFromHere { .. }) = peer.reason {
+            if let Some(
+                Reason::CookieMismatch
+                | Reason::DiffersFromHere { .. }
+                | Reason::NotDialled
+                | Reason::Booting,
+            ) = peer.reason
+            {
                 refused.push(name.clone());
             }
         }

@@ -49,7 +49,7 @@ async fn await_link(session: &Session, target: &Target) -> Result<(), Reason> {
     }
 
     let reason = match check_peer(probing, target, None).await {
-        Ok(_) => Reason::not_dialled(),
+        Ok(_) => Reason::NotDialled,
         Err(reason @ Reason::NotAllowed { .. }) => reason,
         Err(reason) => return Err(reason),
     };

@@ -165,9 +165,10 @@ async fn take_steps(
 /// Assigns a reason to its check.
 fn failure(why: &Reason, peer: &Peer) -> Finding {
     let check = match why {
-        Reason::BadName { .. } | Reason::NameForm { .. } | Reason::NameMismatch { .. } => {
-            name::NAME
-        }
+        Reason::BadName { .. }
+        | Reason::DuplicateName { .. }
+        | Reason::NameForm { .. }
+        | Reason::NameMismatch { .. } => name::NAME,
         Reason::Unresolved { .. }
         | Reason::Timeout {
             step: Step::Resolve,
