@@ -2,6 +2,7 @@
 
 /// The cause of a failed TLS handshake, as far as the reporting side knows it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[non_exhaustive]
 pub enum TlsFault {
     /// Our own option file, certificate or key can't be used.
     Setup,

@@ -16,6 +16,7 @@ use crate::{Alarm, Engine, Membership};
 
 /// Everything that `status` shows. Durations are relative to the moment when it was taken.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[non_exhaustive]
 pub struct Status {
     /// The local node.
     pub me: NodeName,
@@ -33,6 +34,7 @@ pub struct Status {
 
 /// One topology.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[non_exhaustive]
 pub struct TopologyStatus {
     /// Its name.
     pub topology: TopologyId,
@@ -57,6 +59,7 @@ pub struct TopologyStatus {
 
 /// One source.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[non_exhaustive]
 pub struct SourceStatus {
     /// The name of the source.
     pub source: SourceId,
@@ -70,6 +73,7 @@ pub struct SourceStatus {
 
 /// One peer.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[non_exhaustive]
 pub struct PeerStatus {
     /// The name that it gives itself, as far as known.
     pub node: NodeName,
@@ -103,6 +107,7 @@ pub struct PeerStatus {
 
 /// The state of a peer's connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[non_exhaustive]
 pub enum PeerState {
     /// Listed, but not dialled: our node is down, has left, or no longer dials, or the peer is
     /// labelled [`NOT_DIALLED`](crate::evidence::NOT_DIALLED).
@@ -138,6 +143,7 @@ impl PeerState {
 
 /// The result of the health checks.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+#[non_exhaustive]
 pub enum Verdict {
     /// There is no check, or it has not run yet.
     #[default]

@@ -107,7 +107,7 @@ impl Answers {
             Self::Error => {
                 let what = "the server fails".into();
                 let cure = "wait".into();
-                (LATENCY, Err(Unknown { what, cure }))
+                (LATENCY, Err(Unknown::new(what, cure)))
             }
         }
     }
