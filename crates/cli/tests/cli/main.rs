@@ -17,6 +17,7 @@ mod env_fly;
 mod env_guesses;
 mod env_release;
 mod events;
+mod events_files;
 mod exec;
 mod exec_cookie;
 mod exec_follow;
