@@ -32,7 +32,7 @@ jobs:
     steps:
       - uses: actions/checkout@v6
         with:
-          # A test builds the agent of the first release.
+          # Tests build the agent and the package of the last release.
           fetch-depth: 0
       - uses: ./.github/actions/prepare
         with:

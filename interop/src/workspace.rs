@@ -8,6 +8,7 @@ use std::sync::{LazyLock, OnceLock};
 use std::time::SystemTime;
 
 use anyhow::{Context, Result};
+use trunkline_released::RELEASE;
 
 use crate::process::run;
 
@@ -38,34 +39,37 @@ pub fn trunkline() -> &'static Path {
     })
 }
 
-/// The `trunkline` binary of a released commit: the file of that name in the folder
+/// The `trunkline` binary of the last release: the file with its commit's name in the folder
 /// `TRUNKLINE_OLD_BINARIES`, else a debug build from git's history. The build takes minutes, so only
 /// the long tier asks for it.
 ///
 /// # Errors
 /// When the clone lacks that commit, or it does not build.
-pub fn old_trunkline(commit: &str) -> Result<PathBuf> {
+pub fn old_trunkline() -> Result<PathBuf> {
     if let Some(ready) = std::env::var_os("TRUNKLINE_OLD_BINARIES") {
-        return Ok(std::path::absolute(ready)?.join(commit));
+        return Ok(std::path::absolute(ready)?.join(RELEASE));
     }
 
-    let folder = target().join("interop/old-trunkline").join(commit);
-    once(&folder.join("commit"), commit, || {
-        let mut archive = Command::new("git");
-        archive.args(["archive", "--prefix=source/", "--output"]);
-        archive.arg(folder.join("source.tar")).arg(commit);
-        run(archive.current_dir(root()))
-            .context("run `git fetch --unshallow`, or set TRUNKLINE_OLD_BINARIES")?;
-        run(Command::new("tar")
-            .args(["-xf", "source.tar"])
-            .current_dir(&folder))?;
-
+    let folder = target().join("interop/old-trunkline").join(RELEASE);
+    once(&folder.join("commit"), RELEASE, || {
+        old_source(".", &folder.join("source"))?;
         let mut build = cargo();
         build.args(["build", "--quiet", "--locked", "--bin", "trunkline"]);
         build.env("CARGO_TARGET_DIR", folder.join("target"));
         run(build.current_dir(folder.join("source"))).map(drop)
     })?;
     Ok(folder.join("target/debug/trunkline"))
+}
+
+/// Writes `path` of the last release below `folder`.
+pub(crate) fn old_source(path: &str, folder: &Path) -> Result<()> {
+    std::fs::create_dir_all(folder)?;
+    let tar = folder.with_extension("tar");
+    let mut archive = Command::new("git");
+    archive.args(["archive", "--output"]).arg(&tar);
+    run(archive.args([RELEASE, path]).current_dir(root()))
+        .context("run `git fetch --unshallow`")?;
+    run(Command::new("tar").arg("-xf").arg(tar).current_dir(folder)).map(drop)
 }
 
 /// The program that measures the wire.

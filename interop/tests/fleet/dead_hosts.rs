@@ -162,37 +162,12 @@ fn watch_keeps_its_rules_without_epmd() -> Result<()> {
     watch_keeps_its_rules(Transport::NoEpmd)
 }
 
-/// Hosts 2 and 4 have the old agent, which knows no `dead_after` and learns no reason.
-#[test]
-#[ignore = "builds an old agent: cargo xtask test --all repeats"]
-fn fleet_with_agents_of_the_first_release_drops_a_host_and_takes_it_back() -> Result<()> {
-    let mut fleet = Watched::start(Setup {
-        other_agent: Some(workspace::old_trunkline("64b974ff")?),
-        ..hosts(5)
-    })?;
-
-    fleet.cut_off(5)?;
-    fleet.mesh.omit(&[(1, 5), (2, 5), (3, 5), (4, 5)])?;
-    fleet.until_dropped(5, Reason::Unlisted, &[1, 3]);
-    fleet.until_lost(5, &[2, 4]);
-
-    fleet.mesh.omit(&[])?;
-    fleet.take_back(5)?;
-    fleet.assert_no_link_lost_among(&[1, 2, 3, 4]);
-
-    fleet.mesh.lose_host(4)?;
-    fleet.until_dropped(4, Reason::Unlisted, &[1, 3, 5]);
-    fleet.until_lost(4, &[2]);
-    fleet.assert_no_link_lost_among(&[1, 2, 3]);
-    Ok(())
-}
-
 /// Hosts 2 and 4 have the old agent. Each kind judges once, with the Rust member as a witness.
 #[test]
 #[ignore = "builds an old agent: cargo xtask test --all repeats"]
-fn fleet_with_agents_of_80059234_drops_a_host_and_takes_it_back() -> Result<()> {
+fn fleet_with_agents_of_the_last_release_drops_a_host_and_takes_it_back() -> Result<()> {
     let mut fleet = Watched::start(Setup {
-        other_agent: Some(workspace::old_trunkline("80059234")?),
+        other_agent: Some(workspace::old_trunkline()?),
         rust_member: Some(3),
         ..hosts(5)
     })?;

@@ -2,6 +2,7 @@
 
 mod other_nodes;
 mod site;
+mod upgrade;
 
 use std::time::Duration;
 

@@ -6,9 +6,9 @@ use anyhow::Result;
 use rustix::process::Signal;
 use trunkline::{Node, Topology};
 use trunkline_interop::otp::{compile_with_libei, epmd_on};
-use trunkline_interop::{wait, workspace};
+use trunkline_interop::wait;
 
-use super::site::{FIXED, Site, WITH_PEER, end};
+use super::site::{FIXED, Site, end};
 use crate::deploys::{COOKIE, PATIENCE};
 
 #[test]
@@ -129,27 +129,5 @@ fn singleton_starts_and_stays_beside_a_visible_rust_node() -> Result<()> {
     site.reports.stay_quiet(Duration::from_secs(6));
     let log = node.process.output();
     assert_eq!(log.matches("a singleton").count(), 1, "{log}");
-    Ok(())
-}
-
-#[test]
-#[ignore = "builds an old agent: cargo xtask test --all repeats"]
-fn only_an_agent_of_cf3fc999_dials_early() -> Result<()> {
-    let old_agent = format!("exec {:?}", workspace::old_trunkline("cf3fc999")?);
-    let mut site = Site::new(FIXED)?;
-    let [peer, first] = site.pair()?;
-    end(first, Signal::TERM);
-    site.wrap_agent(&old_agent)?;
-    let second = site.start_held(2)?;
-    site.joins_at_its_child(&peer, &second)?;
-
-    end(second, Signal::TERM);
-    end(peer, Signal::TERM);
-    let old_peer = site.boot(1)?;
-    site.wrap_agent(&format!("exec {:?}", workspace::trunkline()))?;
-    let new = site.start_held(2)?;
-    old_peer.until_printed("worker: missing on app@10.20.0.2");
-    site.resume(2, "boot")?;
-    assert_eq!(new.seen_at_start(), WITH_PEER);
     Ok(())
 }

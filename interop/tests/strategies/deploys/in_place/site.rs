@@ -27,13 +27,13 @@ pub(super) const BY_CHILD: &str = "-trunkline start child";
 
 pub(super) struct Site {
     pub(super) reports: Reports,
-    /// These four apply to each later start.
+    /// These five apply to each later start.
     pub(super) variables: Vec<(&'static str, String)>,
     pub(super) first_step: &'static str,
     pub(super) has_child: bool,
     pub(super) has_singleton: bool,
+    pub(super) built: PathBuf,
     topology: String,
-    built: PathBuf,
     hosts: [Host; 2],
     pub(super) lab: Lab,
 }
@@ -139,7 +139,7 @@ impl Site {
             false => String::new(),
         };
         let singleton = match self.has_singleton {
-            true => "{Trunkline.Singleton, {Agent, fn -> nil end}},",
+            true => "{Trunkline.Singleton, {Agent, fn -> Process.register(self(), :copy) end}},",
             false => "",
         };
         let children = format!(
