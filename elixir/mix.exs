@@ -21,7 +21,7 @@ defmodule Trunkline.MixProject do
         files: ~w(lib priv mix.exs packed.txt README.md LICENSE-MIT LICENSE-APACHE .formatter.exs)
       ],
       docs: [main: "readme", extras: ["README.md"], source_url_pattern: source_url_pattern()],
-      compilers: if(File.exists?(@packed), do: Mix.compilers(), else: compilers()),
+      compilers: compilers(),
       deps: if(File.exists?(@packed), do: deps(Mix.env()), else: [])
     ]
   end

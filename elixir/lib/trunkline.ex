@@ -197,7 +197,6 @@ defmodule Trunkline do
 
     if target = Binary.target() do
       binary = Binary.install(target)
-      if release.applications[:trunkline], do: refuse_old(binary)
       Binary.copy!(binary, Path.join(release.path, "bin/trunkline"))
       remove_copies(release)
       env_sh = Path.join(release.version_path, "env.sh")
@@ -223,15 +222,6 @@ defmodule Trunkline do
     may_have = Topologies.possible?(Path.join(release.version_path, "runtime.exs"))
     line = ~s'export TRUNKLINE_ASK_RELEASE="$RELEASE_ROOT/bin/#{release.name}"'
     if may_have and release.applications[:trunkline] != nil, do: [line], else: []
-  end
-
-  # The node would start, and stay without a cluster.
-  defp refuse_old(binary) do
-    unless Trunkline.Agent.in?(binary) do
-      Mix.raise(
-        "trunkline: #{binary} is older than this package: update the release files, and `sha256:` if you set it"
-      )
-    end
   end
 
   # The project's own lines stand between ours: they may call `trunkline env`, and it keeps what they set.

@@ -25,7 +25,7 @@ defmodule Trunkline.AgentTest do
     assert Trunkline.await(:infinity) == {:error, :no_agent}
   end
 
-  test "measure emits nothing without an agent of the package, and an older one has no figures" do
+  test "measure emits nothing without an agent of the package" do
     Process.register(self(), :telemetry_handler_table)
     assert Trunkline.measure() == :ok
 
@@ -33,17 +33,22 @@ defmodule Trunkline.AgentTest do
     assert Trunkline.await(:infinity) == {:error, :no_agent}
     assert Trunkline.measure() == :ok
     refute_received {[:trunkline, :cluster], _}
-    stop_supervised!(Trunkline.Agent)
+  end
 
-    start_agent("read line; test $line = status || exit 1\n" <> echo({:status, %{}}) <> "read stop")
-    assert Trunkline.Agent.call(:figures, 60_000) == {:error, :no_agent}
-    assert Trunkline.Agent.call(:round, 60_000) == {:ok, :connecting}
+  test "each request is a line, and the next one waits for its answer" do
+    answers = [figures: %{attached: 1}, mnesia_wait: nil]
+    cases = for {request, _} = answer <- answers, do: "#{request}) #{echo(answer)};;\n"
+    server = start_agent("while read line; do case $line in\n#{cases}*) exit;; esac; done")
+    calls = for {request, _} <- answers, do: :gen_server.send_request(server, {request, :infinity})
+
+    for {call, {_, value}} <- Enum.zip(calls, answers),
+        do: assert(:gen_server.wait_response(call, 60_000) == {:reply, {:ok, value}})
   end
 
   test "an agent that has failed or hangs is measured as not attached" do
     Process.register(self(), :telemetry_handler_table)
 
-    for script <- ["exit 1", echo(:first_round_ended) <> "read status; read stop"] do
+    for script <- ["exit 1", echo(:first_round_ended) <> "read figures; read stop"] do
       start_agent(script)
       Trunkline.await(:infinity)
       assert Trunkline.measure() == :ok

@@ -6,6 +6,9 @@ defmodule Trunkline.BinaryTest do
   # No target of the release files.
   @target :test
 
+  @protocol Trunkline.Agent.protocol()
+  @binary <<255, 0>> <> "trunkline-port-protocol:#{@protocol};" <> <<255>>
+
   setup do
     folder = Path.join(System.tmp_dir!(), "trunkline-test-#{System.pid()}")
     File.mkdir_p!(folder)
@@ -60,23 +63,48 @@ defmodule Trunkline.BinaryTest do
   end
 
   test "a folder has its own checksums, also with CRLF", %{folder: folder} do
-    File.write!(Path.join(folder, "trunkline-test"), "binary")
+    File.write!(Path.join(folder, "trunkline-test"), @binary)
 
     File.write!(
       Path.join(folder, "SHA256SUMS"),
-      "#{sha256("")}  trunkline-amd64\n#{sha256("binary")}  trunkline-test\r\n"
+      "#{sha256("")}  trunkline-amd64\n#{sha256(@binary)}  trunkline-test\r\n"
     )
 
     set(release: folder)
     path = Binary.install(@target)
-    assert File.read!(path) == "binary"
+    assert File.read!(path) == @binary
     assert Bitwise.band(File.stat!(path).mode, 0o777) == 0o755
 
     assert_raise Mix.Error, ~r/SHA256SUMS has no trunkline-riscv64/, fn -> Binary.install(:riscv64) end
   end
 
+  test "a binary without a protocol or with another one is refused with its source and the fix", %{folder: folder} do
+    for {content, has} <- [
+          {"elixir-port", "no protocol number"},
+          {"trunkline-port-protocol:#{@protocol}0;", "protocol #{@protocol}0"}
+        ] do
+      File.write!(Path.join(folder, "trunkline-test"), content)
+      set(release: folder, sha256: [test: sha256(content)])
+      error = assert_raise Mix.Error, fn -> Binary.install(@target) end
+      assert error.message =~ "it has #{has}, and this package needs #{@protocol} · #{folder}/trunkline-test · replace"
+    end
+  end
+
+  test "without the step, such a binary fails a build for production and no other", %{folder: folder} do
+    file = "trunkline-#{Binary.here()}"
+    File.write!(Path.join(folder, file), "old")
+    File.write!(Path.join(folder, "SHA256SUMS"), "#{sha256("old")}  #{file}\n")
+
+    for {env, status} <- [{"prod", 1}, {"dev", 0}] do
+      variables = [{"MIX_ENV", env}, {"MIX_BUILD_PATH", Path.join(folder, "build")}, {"TRUNKLINE_RELEASE", folder}]
+      assert {said, ^status} = System.cmd("mix", ["compile"], env: variables, stderr_to_stdout: true)
+      assert said =~ "it has no protocol number"
+      refute File.exists?(Path.join(folder, "build/lib/trunkline/priv/trunkline"))
+    end
+  end
+
   test "a download is checked against the configuration, and made again when that changes" do
-    port = TestServer.start("binary")
+    port = TestServer.start(@binary)
     set(release: "http://127.0.0.1:#{port}/v1/")
     assert_raise Mix.Error, ~r/has no checksum for http/, fn -> Binary.install(@target) end
 
@@ -84,9 +112,9 @@ defmodule Trunkline.BinaryTest do
     assert_raise Mix.Error, ~r/has another checksum/, fn -> Binary.install(@target) end
     refute File.exists?(installed())
 
-    set(sha256: [test: sha256("binary")])
+    set(sha256: [test: sha256(@binary)])
     path = Binary.install(@target)
-    assert File.read!(path) == "binary"
+    assert File.read!(path) == @binary
     assert_received {:request, "GET /v1/trunkline-test " <> _}
     assert_received {:request, _}
     Binary.install(@target)
@@ -94,15 +122,15 @@ defmodule Trunkline.BinaryTest do
 
     File.write!(path, "an older one")
     Binary.install(@target)
-    assert File.read!(path) == "binary"
+    assert File.read!(path) == @binary
   end
 
   test "TRUNKLINE_RELEASE wins over the configuration", %{folder: folder} do
-    File.write!(Path.join(folder, "trunkline-test"), "binary")
-    set(release: "/nowhere", sha256: [test: sha256("binary")])
+    File.write!(Path.join(folder, "trunkline-test"), @binary)
+    set(release: "/nowhere", sha256: [test: sha256(@binary)])
     System.put_env("TRUNKLINE_RELEASE", folder)
     on_exit(fn -> System.delete_env("TRUNKLINE_RELEASE") end)
-    assert File.read!(Binary.install(@target)) == "binary"
+    assert File.read!(Binary.install(@target)) == @binary
 
     # As in install.sh, an empty one is none.
     System.put_env("TRUNKLINE_RELEASE", "")

@@ -95,11 +95,7 @@ defmodule Trunkline.ChildTest do
   end
 
   test "messages name the child once it has given the topologies" do
-    line = "ignoring these topologies · config :trunkline, topologies: · keep them in one place"
-    assert Topologies.name_origin(line) == line
-
     Topologies.put_children(%{a: @web})
-    assert Topologies.name_origin(line) =~ "topologies · the child {Trunkline, ...} · keep"
     assert capture_log(fn -> Trunkline.Launch.leave_to("another agent") end) =~ "· the child {Trunkline, ...} ·"
   end
 end

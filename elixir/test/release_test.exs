@@ -3,14 +3,15 @@ defmodule Trunkline.ReleaseTest do
 
   @path ~S'export PATH="$RELEASE_ROOT/bin:$PATH"' <> "\nexport RELEASE_COOKIE # for trunkline env\n"
   @config ~S'export TRUNKLINE_CONFIG="${TRUNKLINE_CONFIG:-$RELEASE_ROOT/trunkline.toml}"' <> "\n"
+  @binary "trunkline-port-protocol:#{Trunkline.Agent.protocol()};"
   @name ~S'eval "$(trunkline env --with-cookie)"' <> "\n"
 
   setup do
     root = Path.join(System.tmp_dir!(), "trunkline-release-#{System.pid()}")
     release = struct!(Mix.Release, path: root, version_path: Path.join(root, "releases/1.0.0"))
     for folder <- [Path.join(root, "bin"), release.version_path], do: File.mkdir_p!(folder)
-    File.write!(Path.join(root, "trunkline-test"), "binary")
-    sum = Base.encode16(:crypto.hash(:sha256, "binary"), case: :lower)
+    File.write!(Path.join(root, "trunkline-test"), @binary)
+    sum = Base.encode16(:crypto.hash(:sha256, @binary), case: :lower)
     Application.put_all_env(trunkline: [release: root, target: :test, sha256: [test: sum]])
 
     on_exit(fn ->
@@ -36,18 +37,18 @@ defmodule Trunkline.ReleaseTest do
   test "the release gets the binary of the configured target", %{release: release} do
     env_sh(release, "")
     binary = Path.join(release.path, "bin/trunkline")
-    assert File.read!(binary) == "binary"
+    assert File.read!(binary) == @binary
     assert Bitwise.band(File.stat!(binary).mode, 0o111) == 0o111
   end
 
-  test "a binary that can't be the package's agent is refused", %{release: release} do
-    release = %{release | applications: %{trunkline: []}}
-    assert_raise Mix.Error, ~r/is older than this package/, fn -> env_sh(release, "") end
+  test "a binary of another protocol is refused", %{release: release} do
+    File.write!(Path.join(release.path, "trunkline-test"), "")
+    Application.put_env(:trunkline, :sha256, test: Base.encode16(:crypto.hash(:sha256, ""), case: :lower))
+    assert_raise Mix.Error, ~r/the binary is of another version/, fn -> env_sh(release, "") end
+    refute File.exists?(Path.join(release.path, "bin/trunkline"))
   end
 
   test "the binary is in the release once, and only a release that may have topologies is asked", %{release: release} do
-    File.write!(Path.join(release.path, "trunkline-test"), "elixir-port")
-    Application.put_env(:trunkline, :sha256, test: Base.encode16(:crypto.hash(:sha256, "elixir-port"), case: :lower))
     release = %{release | name: :app, applications: %{trunkline: [vsn: ~c"1"], trunkline_linux_arm64: [vsn: ~c"1"]}}
     copy = Path.join(release.path, "lib/trunkline_linux_arm64-1/priv/trunkline")
     File.mkdir_p!(Path.dirname(copy))
@@ -69,7 +70,7 @@ defmodule Trunkline.ReleaseTest do
     port = Port.open({:spawn_executable, binary}, [:binary, arg0: "sh", args: ["-c", "echo up; read line"]])
     assert_receive {^port, {:data, "up\n"}}, 60_000
     env_sh(release, "")
-    assert File.read!(binary) == "binary"
+    assert File.read!(binary) == @binary
   end
 
   test "env.sh names the node after the project's own lines", %{release: release} do

@@ -117,7 +117,16 @@ fn stage_binary(folder: &Path, binary: &Path, profile: Profile) -> Result<()> {
     let content = match profile {
         Profile::Dist => fs::read(binary)?,
         // The unoptimized binary is too large for Hex.
-        Profile::Debug => format!("#!/bin/sh\nexec '{}' \"$@\"\n", binary.display()).into_bytes(),
+        Profile::Debug => {
+            let mut grep = Command::new("grep");
+            // The package looks for this text in the file.
+            let protocol = output(
+                grep.args(["-ao", "trunkline-port-protocol:[0-9]*;"])
+                    .arg(binary),
+            )?;
+            let (protocol, binary) = (protocol.trim(), binary.display());
+            format!("#!/bin/sh\n# {protocol}\nexec '{binary}' \"$@\"\n").into_bytes()
+        }
     };
     write_program(&packed, &content)
 }

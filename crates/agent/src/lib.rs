@@ -67,4 +67,4 @@ pub use names::{caller, hosts, name, registered};
 #[doc(inline)]
 pub use release::erl_flags;
 pub use service::reload::Reloaded;
-pub use service::{Agent, run};
+pub use service::{Agent, IfMissing, run};

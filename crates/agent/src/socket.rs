@@ -22,153 +22,85 @@ use std::sync::Arc;
 use std::task::Context;
 use std::time::Duration;
 
+use axum::extract::State;
+use axum::http::Uri;
 use axum::routing::get;
 use axum::{Json, Router};
 use tokio::net::UnixListener;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
-use trunkline_cluster::NodeEnvironment;
-use trunkline_proto::Cookie;
 
-use crate::admin::routes;
+use crate::admin;
 use crate::http;
-use crate::identity::rotation::NodeCookie;
 pub use crate::local_agent::{
     Claim, ClaimError, LocalAgent, LocalError, SilentAgent, all_use_defaults, served,
 };
 pub use crate::os::{Folders, is_isolated};
 use crate::release::RemoteFlags;
-use crate::state::LiveStatus;
 pub use crate::status::way::Way;
-use crate::tls::{KNOWS_BOTH, TlsFiles};
-use crate::view::View;
+use crate::tls::TlsFiles;
+use crate::view::LiveView;
 
 /// A frozen node must not keep a command from the cookie that the agent has.
 const COOKIE_LIMIT: Duration = Duration::from_millis(250);
 
-/// Answers on the socket until `stop`. `orders` are routes that change something. At most 32
-/// connections are open at once: a new one closes the oldest.
-///
-/// # Errors
-/// Never. After a failed accept it tries again.
-pub async fn serve(
-    listener: UnixListener,
-    view: Arc<dyn View>,
-    cookie: Cookie,
-    orders: Router,
-    stop: CancellationToken,
-) -> std::io::Result<()> {
-    let secrets = Secrets {
-        cookie: move || cookie.clone(),
-        node: None,
-        tls_files: None,
-    };
-    serve_with(listener, view, secrets, orders, stop).await
-}
-
-/// What a command on this host needs to connect to the node.
-pub(crate) struct Secrets<C> {
-    /// Returns the current cookie.
-    pub(crate) cookie: C,
-    /// The attached node, whose application may have set another cookie since the last dial.
-    pub(crate) node: Option<NodeEnvironment>,
-    /// `None`: plain TCP.
-    pub(crate) tls_files: Option<TlsFiles>,
-}
-
-/// As [`serve`], with TLS files and a cookie that may change.
-pub(crate) async fn serve_with(
-    listener: UnixListener,
-    view: Arc<dyn View>,
-    secrets: Secrets<impl Fn() -> Cookie + Clone + Send + Sync + 'static>,
-    orders: Router,
-    stop: CancellationToken,
-) -> std::io::Result<()> {
-    let Secrets {
-        cookie,
-        node,
-        tls_files,
-    } = secrets;
-    let cookie = get(async move || {
-        if let Some(node) = node {
-            timeout(COOKIE_LIMIT, node.follow_cookie()).await.ok();
-        }
-        cookie().expose().to_vec()
-    });
-    let tls = get(async move |uri: axum::http::Uri| match uri.query() {
-        Some(KNOWS_BOTH) => Json(tls_files),
-        _ => Json(tls_files.map(TlsFiles::file_alone)),
-    });
-    let router: Router = routes(view)
-        .route("/api/v1/cookie", cookie)
-        .route("/api/v1/tls", tls)
-        .merge(orders);
+/// Answers on the socket until `stop`. At most 32 connections are open at once: a new one closes
+/// the oldest.
+pub(crate) async fn serve(listener: UnixListener, routes: Router, stop: CancellationToken) {
     let accept = |cx: &mut Context<'_>| listener.poll_accept(cx).map_ok(|(stream, _)| stream);
-    http::serve("the unix socket", accept, router, stop).await;
-    Ok(())
+    http::serve("the unix socket", accept, routes, stop).await;
 }
 
-/// `GET /api/v1/cookies`: the new and the old cookie, or the only one. Each is a list of bytes.
-pub(crate) fn cookies_route(cookie: Arc<NodeCookie>) -> Router {
-    let answer = async move || {
-        let all = cookie.all();
-        Json(Vec::from_iter(all.iter().map(|it| it.expose().to_vec())))
-    };
-    Router::new().route("/api/v1/cookies", get(answer))
+/// The routes that only read. `flags` are for `bin/my_app rpc`. Without `tls_files` the node speaks
+/// plain TCP.
+pub(crate) fn routes(
+    view: &Arc<LiveView>,
+    flags: RemoteFlags,
+    tls_files: Option<TlsFiles>,
+) -> Router {
+    Router::new()
+        .route("/api/v1/cookie", get(cookie))
+        .route("/api/v1/cookies", get(cookies))
+        .route("/api/v1/flags", get(async move || Json(flags)))
+        .route("/api/v1/tls", get(async move || Json(tls_files)))
+        .route("/api/v1/way", get(way))
+        .with_state(Arc::clone(view))
+        .merge(admin::routes(Arc::clone(view)))
 }
 
-/// `GET /api/v1/flags`: the flags for `bin/my_app rpc`.
-pub(crate) fn flags_route(flags: RemoteFlags) -> Router {
-    Router::new().route("/api/v1/flags", get(async move || Json(flags)))
+async fn cookie(State(view): State<Arc<LiveView>>) -> Vec<u8> {
+    // The application may have set another cookie since the last dial.
+    if let Some(node) = &view.status.attached {
+        timeout(COOKIE_LIMIT, node.follow_cookie()).await.ok();
+    }
+    view.status.cookie.current().expose().to_vec()
 }
 
-/// `GET /api/v1/way?NODE`: where the agent dials that node, or null.
-pub(crate) fn way_route(status: Arc<LiveStatus>) -> Router {
-    let answer = async move |uri: axum::http::Uri| match uri.query().map(str::parse) {
-        Some(Ok(node)) => Json(status.way_to(node).await),
+/// The new and the old cookie, or the only one.
+async fn cookies(State(view): State<Arc<LiveView>>) -> Json<Vec<Vec<u8>>> {
+    let all = view.status.cookie.all();
+    Json(all.iter().map(|it| it.expose().to_vec()).collect())
+}
+
+/// Where the agent dials the node in the query, or null.
+async fn way(State(view): State<Arc<LiveView>>, uri: Uri) -> Json<Option<Way>> {
+    match uri.query().map(str::parse) {
+        Some(Ok(node)) => Json(view.status.way_to(node).await),
         _ => Json(None),
-    };
-    Router::new().route("/api/v1/way", get(answer))
+    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::status::{AgentStatus, NodeStatus};
 
-    struct Fixed(AgentStatus);
-
-    impl View for Fixed {
-        fn status(&self) -> AgentStatus {
-            self.0.clone()
-        }
-
-        fn min_nodes(&self) -> usize {
-            1
-        }
-    }
-
-    fn view(node: &str) -> Arc<dyn View> {
-        let node = NodeStatus {
-            name: node.into(),
-            attached: true,
-            reason: None,
-            cookie_source: "$RELEASE_COOKIE".into(),
-            epmd_port: Some(4369),
-            port: None,
-            release: None,
-            membership: None,
-        };
-        Arc::new(Fixed(AgentStatus {
-            version: "0.0.0".into(),
-            pid: 1,
-            uptime_ms: 1,
-            node,
-            topologies: Vec::new(),
-            unlisted: Vec::new(),
-            links: Vec::new(),
-            broken_paths: Vec::new(),
-        }))
+    fn status_route(node: &str) -> Router {
+        let status = serde_json::json!({
+            "version": "1", "pid": 1, "uptime_ms": 1, "unlisted": [], "links": [], "topologies": [],
+            "node": { "name": node, "attached": true, "cookie_source": "", "epmd_port": 4369 },
+            "first_round_ended": true, "health": {},
+        });
+        Router::new().route("/api/v1/status", get(async move || Json(status)))
     }
 
     #[tokio::test]
@@ -181,14 +113,7 @@ mod tests {
             let (claim, listener) = Claim::take(&name.parse().unwrap(), 4369, &folders).unwrap();
             let listener = listener.unwrap();
             held.push(claim);
-            let cookie = Cookie::new("hush").unwrap();
-            tokio::spawn(serve(
-                listener,
-                view(name),
-                cookie,
-                Router::new(),
-                stop.clone(),
-            ));
+            tokio::spawn(serve(listener, status_route(name), stop.clone()));
         }
 
         let all = LocalAgent::all(&folders).await;
@@ -198,7 +123,6 @@ mod tests {
             .collect();
         assert_eq!(ours.len(), 2);
         assert_eq!(ours[0].node.as_str(), "a@10.0.0.1");
-        assert_eq!(ours[0].cookie().await.unwrap().expose(), b"hush");
 
         let error = LocalAgent::only(&folders).await.unwrap_err().what();
         // Other agents may run on this host.

@@ -31,11 +31,7 @@ pub(crate) enum TlsFiles {
 const ERTS_OF_26: u32 = 14;
 
 /// The Elixir package puts its node's flags for TLS into this variable, one word in each line.
-/// Unlike a flag, it doesn't stop an older binary.
 pub(crate) const FLAGS_VARIABLE: &str = "TRUNKLINE_TLS_FLAGS";
-
-/// The query with which a command says that it knows [`TlsFiles::Both`].
-pub(crate) const KNOWS_BOTH: &str = "both";
 
 impl TlsFiles {
     /// The files and the place that names them: `[node.tls]`, else the node's flags. `None`: plain
@@ -99,7 +95,7 @@ impl TlsFiles {
     }
 
     /// Without the words beside an option file.
-    pub(crate) fn file_alone(self) -> Self {
+    fn file_alone(self) -> Self {
         match self {
             Self::Both { optfile, .. } => Self::Named(TlsOptions::Optfile(optfile)),
             other => other,
@@ -210,8 +206,8 @@ pub(crate) fn of_local_node(
 /// # Errors
 /// When this user can't use the agent's files.
 pub async fn of_agent(agent: &LocalAgent) -> Result<Option<Tls>, ConfigError> {
-    let path = format!("/api/v1/tls?{KNOWS_BOTH}");
-    let files: Option<TlsFiles> = match agent.request(&path).await {
+    // Without the query an agent of ef7c4025 leaves out the words beside an option file.
+    let files: Option<TlsFiles> = match agent.request("/api/v1/tls?both").await {
         Ok((200, body)) => serde_json::from_slice(&body).unwrap_or_default(),
         _ => None,
     };

@@ -184,9 +184,15 @@ async fn each_verb_takes_cookies_in_its_order() {
         node: served.clone(),
         source: String::new(),
     };
-    let _running = Agent::start(config, identity, own, &home.env)
-        .await
-        .unwrap();
+    let _running = Agent::start(
+        config,
+        identity,
+        own,
+        &home.env,
+        trunkline_agent::IfMissing::Fail,
+    )
+    .await
+    .unwrap();
     let folders = Folders::new(home.env.path("XDG_RUNTIME_DIR"));
     let agent = LocalAgent::of(&served, &folders).await.unwrap();
 

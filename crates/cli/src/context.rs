@@ -131,7 +131,7 @@ impl Context {
     /// The first mistake that `config check` finds in the file.
     fn mistake_in_file(&self) -> Option<Failure> {
         let file = self.config_file().ok()??;
-        let checked = check(Some((file, &text_of(file).ok()?)), &self.env);
+        let checked = check(Some((file, &text_of(file).ok()?)), None, &self.env);
         let first = checked.mistakes.into_iter().next()?;
         Some(Failure::usage(first.what, first.place, first.cure))
     }

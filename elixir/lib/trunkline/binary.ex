@@ -2,13 +2,14 @@ defmodule Trunkline.Binary do
   @moduledoc false
   # The binary for releases and for `mix trunkline`: where it comes from, and whether it is the right one.
 
-  alias Trunkline.{Cargo, Download}
+  alias Trunkline.{Agent, Cargo, Download}
 
   # The Hex packages that have a binary as priv/trunkline.
   @packages [amd64: :trunkline_linux_amd64, arm64: :trunkline_linux_arm64, "macos-arm64": :trunkline_macos_arm64]
 
   # In the package for Hex, priv/trunkline is only a script that runs one of those. An image may have no shell.
-  @own if File.exists?(Path.expand("../../packed.txt", __DIR__)), do: [], else: [:trunkline]
+  @packed File.exists?(Path.expand("../../packed.txt", __DIR__))
+  @own if @packed, do: [], else: [:trunkline]
 
   @example """
       config :trunkline,
@@ -64,6 +65,10 @@ defmodule Trunkline.Binary do
   @spec applications() :: [atom()]
   def applications, do: [:trunkline | Keyword.values(@packages)]
 
+  @doc "Whether this package is from Hex."
+  @spec packed?() :: boolean()
+  def packed?, do: @packed
+
   @doc "The binary for this machine in one of `applications/0`, if there is one. It needs no Mix."
   @spec bundled() :: Path.t() | nil
   def bundled do
@@ -92,9 +97,46 @@ defmodule Trunkline.Binary do
   @spec checkout() :: Path.t()
   def checkout, do: Path.expand("..", Map.get(Mix.Project.deps_paths(), :trunkline, File.cwd!()))
 
-  @doc "The path of the binary for `target`. It is built or fetched unless the right one is there."
+  @doc "The path of the binary for `target`. It is built or fetched unless it is there. It raises unless `check/2` passes."
   @spec install(atom()) :: Path.t()
-  def install(target), do: if(from_cargo?(target), do: build(target), else: fetch(target))
+  def install(target) do
+    path = if from_cargo?(target), do: build(target), else: fetch(target)
+
+    case check(path, target) do
+      :ok -> path
+      {:error, why} -> Mix.raise(why)
+    end
+  end
+
+  @doc "Whether `path`, the binary for `target`, speaks this package's protocol. Otherwise its nodes would join no cluster."
+  @spec check(Path.t(), atom()) :: :ok | {:error, String.t()}
+  def check(path, target) do
+    {needed, found} = {Agent.protocol(), Agent.protocol(path)}
+
+    if found == needed do
+      :ok
+    else
+      has = if found, do: "has protocol #{found}", else: "has no protocol number"
+
+      {:error,
+       "trunkline: the binary is of another version: it #{has}, and this package needs #{needed} · #{fix(target)}"}
+    end
+  end
+
+  # Where the binary is from, and how to replace it.
+  defp fix(target) do
+    cond do
+      from_cargo?(target) ->
+        "the build of #{checkout()} · undo any changes there, delete Trunkline's cache and _build, and build again"
+
+      package(target) ->
+        "the package #{@packages[target]} · remove any override of it, and run `mix deps.update trunkline`"
+
+      true ->
+        "#{Path.join(address(), "trunkline-#{target}")} · replace it with the binary of this package's commit, " <>
+          "and update SHA256SUMS or `sha256:`"
+    end
+  end
 
   # A node finds the binary there.
   defp build(target) do
@@ -110,7 +152,9 @@ defmodule Trunkline.Binary do
     path
   end
 
-  defp fetch(target) do
+  @doc "As `install/1`, for release files and Hex packages, and without `check/2`."
+  @spec fetch(atom()) :: Path.t()
+  def fetch(target) do
     file = "trunkline-#{target}"
     {source, sum} = source(target, file)
     path = Path.join(Path.dirname(Mix.Project.build_path()), file)
@@ -171,9 +215,7 @@ defmodule Trunkline.Binary do
 
   # The binary's URL or path, and its checksum. mix.lock pins the binary of a package.
   defp source(target, file) do
-    package = Mix.Project.deps_paths()[@packages[target]]
-
-    if package && !setting() do
+    if package = package(target) do
       path = Path.join(package, "priv/trunkline")
       {path, Application.get_env(:trunkline, :sha256, [])[target] || sha256(read!(path))}
     else
@@ -181,6 +223,8 @@ defmodule Trunkline.Binary do
       {Path.join(from, file), checksum(target, file, from)}
     end
   end
+
+  defp package(target), do: unless(setting(), do: Mix.Project.deps_paths()[@packages[target]])
 
   defp address do
     cond do

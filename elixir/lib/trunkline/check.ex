@@ -17,14 +17,21 @@ defmodule Trunkline.Check do
   defp ask({binary, options}, topologies) do
     Process.flag(:trap_exit, true)
     args = ~w(--log-format text elixir-port --check --topologies -- #{node()})
-    variables = [TRUNKLINE_CONFIG: options[:config], TRUNKLINE_DEAD_AFTER: DeadAfter.text()]
+    variables = [TRUNKLINE_CHILD: true, TRUNKLINE_CONFIG: options[:config], TRUNKLINE_DEAD_AFTER: DeadAfter.text()]
     env = for {name, value} <- variables, value, do: {to_charlist(name), to_charlist(value)}
     port = Port.open({:spawn_executable, binary}, [:binary, :exit_status, :stderr_to_stdout, args: args, env: env])
     send(port, {self(), {:command, [Topologies.line(topologies), "\n"]}})
     {status, output} = await(port, "")
     said = for line <- String.split(output, "\n", trim: true), do: Output.parse(line)
-    if :checking in said, do: warn(for {:log, :warning, text} <- said, do: text)
-    if status == 0, do: :ok, else: {:error, explain(said, binary)}
+    mistake = List.last(for {:log, :error, text} <- said, do: text)
+    # Otherwise the output is that of the system's loader.
+    if status == 0 or mistake != nil, do: warn(for {:log, :warning, text} <- said, do: text)
+
+    cond do
+      status == 0 -> :ok
+      mistake -> {:error, Launch.mistake(mistake)}
+      true -> {:error, "#{binary} is for another system; #{Launch.get_binary()}"}
+    end
   catch
     :error, :eacces -> {:error, "Trunkline's binary can't be executed; #{Launch.make_executable(binary)}"}
   end
@@ -42,16 +49,7 @@ defmodule Trunkline.Check do
   # `bin/my_app eval` doesn't start the application, and halts without a wait for the log.
   defp warn(warnings) do
     unless Process.whereis(Trunkline.Application), do: Log.note_encoding()
-    for text <- warnings, do: Log.warning("trunkline: " <> Topologies.name_child(text))
+    for text <- warnings, do: Log.warning("trunkline: " <> text)
     Logger.flush()
-  end
-
-  # An older binary refuses the flag, and so doesn't say that it has begun.
-  defp explain(said, binary) do
-    mistake = List.last(for {:log, :error, text} <- said, do: text)
-
-    if mistake && :checking in said,
-      do: mistake |> Topologies.name_child() |> Launch.mistake(),
-      else: "#{binary} is for another system, or older than the package; #{Launch.get_binary()}"
   end
 end

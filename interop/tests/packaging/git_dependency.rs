@@ -25,7 +25,8 @@ echo "Compiling trunkline-cli" >&2
 [ -z "$BREAKS" ] || exit 101
 for folder; do :; done
 mkdir -p "$folder/some-linux-gnu/mix"
-printf '#!/bin/sh\n# elixir-port\nexec %s "$@"\n' "$BINARY" >"$folder/some-linux-gnu/mix/trunkline"
+protocol=$(grep -ao 'trunkline-port-protocol:[0-9]*;' "$BINARY")
+printf '#!/bin/sh\n# %s\nexec %s "$@"\n' "$protocol" "$BINARY" >"$folder/some-linux-gnu/mix/trunkline"
 "#;
 
 const DOCKERFILE: &str = "docs/install.md#if-you-build-an-image";

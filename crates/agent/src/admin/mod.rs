@@ -9,6 +9,7 @@ mod guard;
 mod session;
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 use std::task::Context;
 
 use axum::extract::State;
@@ -28,10 +29,10 @@ use crate::health::code::{ADDRESS_GONE, NODE_SILENT};
 use crate::http;
 use crate::metrics;
 use crate::status::{AgentStatus, FullStatus, duration};
-pub use crate::view::View;
+use crate::view::LiveView;
 
 /// The routes that only read.
-pub fn routes(view: Arc<dyn View>) -> Router {
+pub(crate) fn routes(view: Arc<LiveView>) -> Router {
     Router::new()
         .route("/healthz", get(async || "ok\n"))
         .route("/readyz", get(ready))
@@ -42,16 +43,13 @@ pub fn routes(view: Arc<dyn View>) -> Router {
 
 /// Answers on `listener` until `stop`. `orders` are further routes, also guarded. At most 32
 /// connections are open at once: a new one closes the oldest.
-///
-/// # Errors
-/// Never. After a failed accept it tries again.
-pub async fn serve(
+pub(crate) async fn serve(
     listener: TcpListener,
-    view: Arc<dyn View>,
+    view: Arc<LiveView>,
     orders: Router,
     guard: Guard,
     stop: CancellationToken,
-) -> std::io::Result<()> {
+) {
     let guarded = routes(view)
         .merge(orders)
         .layer(middleware::from_fn_with_state(
@@ -60,28 +58,28 @@ pub async fn serve(
         ));
     let accept = |cx: &mut Context<'_>| listener.poll_accept(cx).map_ok(|(stream, _)| stream);
     http::serve("the admin address", accept, guarded, stop).await;
-    Ok(())
 }
 
-async fn status(State(view): State<Arc<dyn View>>) -> Json<FullStatus> {
-    Json(FullStatus::of(&*view))
+async fn status(State(view): State<Arc<LiveView>>) -> Json<FullStatus> {
+    Json(view.full_status())
 }
 
-async fn metrics(State(view): State<Arc<dyn View>>) -> Response {
+async fn metrics(State(view): State<Arc<LiveView>>) -> Response {
     let kind = (header::CONTENT_TYPE, metrics::CONTENT_TYPE);
     ([kind], view.metrics()).into_response()
 }
 
-async fn ready(State(view): State<Arc<dyn View>>) -> (StatusCode, String) {
-    if view.was_told_to_stop() {
+async fn ready(State(view): State<Arc<LiveView>>) -> (StatusCode, String) {
+    if view.status.cluster.was_told_to_stop() {
         let text = "the node was told to stop\n".to_owned();
         return (StatusCode::SERVICE_UNAVAILABLE, text);
     }
     let mut status = view.status();
-    let health = view.health().unwrap_or_default();
+    let health = view.health();
     show_planned(&mut status, &health);
-    let answer = readiness(&status, view.min_nodes());
-    with_silence(answer, &health, view.unready_when_silent())
+    let answer = readiness(&status, view.status.min_nodes.load(Relaxed));
+    let is_unready = view.status.unready_when_silent.load(Relaxed);
+    with_silence(answer, &health, is_unready)
 }
 
 /// A silent node is unready only on request, because an overload would take the whole fleet off its
@@ -175,7 +173,7 @@ mod tests {
     fn readyz_names_broken_paths_and_its_code_depends_on_the_number_of_nodes() {
         let status: AgentStatus = serde_json::from_value(serde_json::json!({
             "version": "1", "pid": 1, "uptime_ms": 1, "unlisted": [], "links": [], "topologies": [],
-            "node": { "name": "a@h", "attached": true, "reason": null, "cookie_source": "" },
+            "node": { "name": "a@h", "attached": true, "reason": null, "cookie_source": "", "epmd_port": 4369 },
             "broken_paths": [["b@h", "c@h"]],
         }))
         .unwrap();
@@ -217,7 +215,7 @@ mod tests {
             });
             let status = serde_json::from_value(serde_json::json!({
                 "version": "1", "pid": 1, "uptime_ms": 1, "unlisted": [], "links": [],
-                "node": { "name": "a@h", "attached": true, "cookie_source": "" },
+                "node": { "name": "a@h", "attached": true, "cookie_source": "", "epmd_port": 4369 },
                 "topologies": topologies.collect::<Vec<_>>(),
             }));
             readiness(&status.unwrap(), 1)
@@ -237,10 +235,11 @@ mod tests {
     #[test]
     fn readyz_names_listed_peers_without_a_connection() {
         let peer = |node: &str, state: &str, reason: Option<&str>| {
-            let reason = reason.map(|code| serde_json::json!({ "code": code, "text": "" }));
+            let reason =
+                reason.map(|code| serde_json::json!({ "code": code, "text": "", "cure": "" }));
             serde_json::json!({
                 "node": node, "state": state, "missing": state == "missing", "reason": reason,
-                "health": "unchecked", "failures": 0, "labels": {},
+                "health": "unchecked", "failures": 0, "labels": {}, "sources": [],
             })
         };
         let mut peers = vec![
@@ -259,7 +258,7 @@ mod tests {
             };
             let status = serde_json::from_value(serde_json::json!({
                 "version": "1", "pid": 1, "uptime_ms": 1, "unlisted": [], "links": [],
-                "node": { "name": "a@h", "attached": attached, "cookie_source": "" },
+                "node": { "name": "a@h", "attached": attached, "cookie_source": "", "epmd_port": 4369 },
                 "topologies": [topology("one"), topology("two")],
             }));
             readiness(&status.unwrap(), 1).1

@@ -58,17 +58,9 @@ impl fmt::Display for Finding {
     }
 }
 
-/// Checks the text of a file, or with `None` the environment alone. It sends nothing.
-pub fn check(file: Option<(&Path, &str)>, env: &Env) -> Checked {
-    check_with_fallback(file, None, env)
-}
-
-/// As [`check`], with the topologies for a file that has none.
-pub fn check_with_fallback(
-    file: Option<(&Path, &str)>,
-    fallback: Option<Fallback>,
-    env: &Env,
-) -> Checked {
+/// Checks the text of a file, or with `None` the environment alone. `fallback` has the topologies
+/// for a file that has none. It sends nothing.
+pub fn check(file: Option<(&Path, &str)>, fallback: Option<Fallback>, env: &Env) -> Checked {
     let document = match file.map(|(path, text)| parse(path, text)).transpose() {
         Ok(document) => document,
         Err(mistakes) => {

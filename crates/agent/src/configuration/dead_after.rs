@@ -11,7 +11,7 @@ use trunkline_discovery::config::{Field, Millis, read};
 
 use super::{AgentConfig, ConfigError};
 
-/// The name of the variable. Unlike a flag, it doesn't stop an older binary.
+/// The name of the variable.
 pub const VARIABLE: &str = "TRUNKLINE_DEAD_AFTER";
 
 const PLACE: &str = "config :trunkline, or TRUNKLINE_DEAD_AFTER";

@@ -128,7 +128,7 @@ mod tests {
 
     fn mistakes(text: &str) -> Vec<String> {
         let env: Env = [("FLY_APP_NAME", "hello")].into_iter().collect();
-        let checked = check(Some((Path::new("x.toml"), text)), &env);
+        let checked = check(Some((Path::new("x.toml"), text)), None, &env);
         let all = checked.mistakes.iter();
         all.map(|mistake| format!("{mistake}\n{text}")).collect()
     }

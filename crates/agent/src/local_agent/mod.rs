@@ -36,6 +36,12 @@ pub struct LocalAgent {
     pub node: NodeName,
     /// Its status.
     pub status: AgentStatus,
+    /// Whether its first round of connects had ended when it sent the status.
+    pub first_round_ended: bool,
+    /// The key `health` of its status.
+    pub health: Health,
+    /// The page's default port, if other nodes on this host may be pinned to it.
+    pub contested_port: Option<u16>,
     /// The status as the agent sent it. It may have keys that this version doesn't know.
     pub json: String,
     socket: PathBuf,
@@ -265,15 +271,15 @@ impl LocalAgent {
 
     async fn at(socket: &Path, limit: Duration) -> io::Result<Self> {
         let (_, body) = ask(socket, "GET", "/api/v1/status", limit).await?;
-        let status: AgentStatus = serde_json::from_slice(&body)?;
-        let node = status.node.name.parse().map_err(io::Error::other)?;
-        let json = String::from_utf8_lossy(&body).into_owned();
-        let socket = socket.to_owned();
+        let full: FullStatus = serde_json::from_slice(&body)?;
         Ok(Self {
-            node,
-            status,
-            json,
-            socket,
+            node: full.status.node.name.parse().map_err(io::Error::other)?,
+            status: full.status,
+            first_round_ended: full.first_round_ended,
+            health: full.health,
+            contested_port: full.contested_port,
+            json: String::from_utf8_lossy(&body).into_owned(),
+            socket: socket.to_owned(),
         })
     }
 
@@ -307,26 +313,6 @@ impl LocalAgent {
         Self::at(&self.socket, TIMEOUT).await
     }
 
-    /// Whether its first round of connects had ended when it sent the status. `None` from an older
-    /// agent.
-    pub fn first_round_ended(&self) -> Option<bool> {
-        let status: FullStatus = serde_json::from_str(&self.json).ok()?;
-        status.first_round_ended
-    }
-
-    /// The key `health` of its status. Empty from an older agent.
-    pub fn health(&self) -> Health {
-        let status = serde_json::from_str::<FullStatus>(&self.json);
-        status.ok().and_then(|it| it.health).unwrap_or_default()
-    }
-
-    /// The key `contested_port` of its status.
-    pub fn contested_port(&self) -> Option<u16> {
-        serde_json::from_str::<FullStatus>(&self.json)
-            .ok()?
-            .contested_port
-    }
-
     /// The cookie with which the agent reaches its node.
     ///
     /// # Errors
@@ -342,10 +328,7 @@ impl LocalAgent {
     /// # Errors
     /// When the agent no longer answers.
     pub async fn cookies(&self) -> io::Result<Vec<Cookie>> {
-        let (200, body) = self.request("/api/v1/cookies").await? else {
-            // An older agent has only one.
-            return Ok(vec![self.cookie().await?]);
-        };
+        let body = get(&self.socket, "/api/v1/cookies").await?;
         // The parser's error could quote the body.
         let all: Vec<Vec<u8>> =
             serde_json::from_slice(&body).map_err(|_| io::ErrorKind::InvalidData)?;
@@ -353,14 +336,13 @@ impl LocalAgent {
         all.into_iter().map(cookie).collect()
     }
 
-    /// The flags with which another BEAM reaches its node. Empty from an older agent.
+    /// The flags with which another BEAM reaches its node. Empty if the agent no longer answers.
     pub async fn remote_flags(&self) -> RemoteFlags {
         let body = get(&self.socket, "/api/v1/flags").await.unwrap_or_default();
         serde_json::from_slice(&body).unwrap_or_default()
     }
 
-    /// Where it dials `node` now. `None` from an older agent, and for a node that is neither its
-    /// own nor a peer.
+    /// Where it dials `node` now. `None` for a node that is neither its own nor a peer.
     pub async fn way_to(&self, node: &NodeName) -> Option<Way> {
         // Other characters have a meaning in a request.
         let is_plain = |c: char| c.is_ascii_alphanumeric() || "@.:-_".contains(c);

@@ -286,11 +286,11 @@ mod tests {
     fn page_has_topologies_and_sources_with_escaped_labels() {
         let peer = |state: &str, missing: bool| {
             json!({ "node": "b@h", "address": null, "port": null, "state": state, "missing": missing, "health": "passing",
-                "reason": null, "failures": 0, "next_attempt_ms": null, "connected_ms": null, "labels": {} })
+                "reason": null, "failures": 0, "next_attempt_ms": null, "connected_ms": null, "labels": {}, "sources": [] })
         };
         let status = json!({
             "version": "1.2.3", "pid": 1, "uptime_ms": 1, "unlisted": [], "links": [],
-            "node": { "name": "a@h", "attached": true, "reason": null, "cookie_source": "" },
+            "node": { "name": "a@h", "attached": true, "reason": null, "cookie_source": "", "epmd_port": 4369 },
             "topologies": [{
                 "name": "the \"web\"\n", "strategy": "digitalocean", "state": "active", "alarm": null,
                 "listed": 3, "lists_self": true,

@@ -25,8 +25,7 @@ use tokio_util::sync::CancellationToken;
 use trunkline_cluster::Sampler;
 
 use crate::events::{Store, now_ms};
-use crate::status::FullStatus;
-use crate::view::{LiveView, View as _};
+use crate::view::LiveView;
 
 /// The pause between two events `status`, and the shortest one between two events `mesh`.
 const INTERVAL: Duration = Duration::from_secs(2);
@@ -87,7 +86,7 @@ impl Feed {
 
     async fn read_mesh(&self, reader: &mut mesh::Mesh, sampler: &Sampler) {
         while !self.mesh.is_closed() {
-            let is_silent = self.view.health().is_some_and(|it| it.silent_ms.is_some());
+            let is_silent = self.view.health().silent_ms.is_some();
             let mesh = reader
                 .read(sampler, &self.view.status.node, is_silent)
                 .await;
@@ -121,7 +120,7 @@ impl Subscriber {
                 () = self.feed.stop.cancelled() => return None,
                 () = sleep_until(self.next_status) => {
                     self.next_status = Instant::now() + INTERVAL;
-                    return Some(json_event("status", &FullStatus::of(&*self.feed.view)));
+                    return Some(json_event("status", &self.feed.view.full_status()));
                 }
                 _ = self.mesh.changed() => return Some(self.mesh.borrow_and_update().clone()),
                 _ = self.incidents.changed() => return Some(self.incidents.borrow_and_update().clone()),

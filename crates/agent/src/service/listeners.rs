@@ -14,11 +14,11 @@ use zeroize::Zeroizing;
 
 use super::contested_port;
 use super::optional::{AdminAddress, IfMissing};
-use crate::admin::{self, Guard, View};
+use crate::admin::{self, Guard};
 use crate::configuration::{AdminOptions, AgentConfig};
 use crate::error::AgentError;
 use crate::release::RemoteFlags;
-use crate::socket::{self, Secrets};
+use crate::socket;
 use crate::tls::TlsFiles;
 use crate::view::LiveView;
 
@@ -68,7 +68,7 @@ impl AdminServer {
             page
         };
         let status = Arc::clone(&view.status);
-        let view = Arc::clone(view) as Arc<dyn View>;
+        let view = Arc::clone(view);
         let stop = stop.clone();
         let cluster = status.cluster.clone();
         let later = self.address.bind_later(cluster, Arc::clone(beam_runs));
@@ -82,7 +82,7 @@ impl AdminServer {
             let port = tcp.local_addr()?.port();
             let report = contested_port::report(&status, port);
             tokio::select! {
-                served = admin::serve(tcp, view, routes, self.guard, stop) => served,
+                () = admin::serve(tcp, view, routes, self.guard, stop) => Ok(()),
                 never = report.then(|()| std::future::pending()), if self.is_default => never,
             }
         }));
@@ -116,20 +116,9 @@ impl SocketServer {
         tasks: &mut JoinSet<()>,
         stop: &CancellationToken,
     ) {
-        let cookie = Arc::clone(&view.status.cookie);
-        let routes = orders
-            .merge(socket::cookies_route(Arc::clone(&cookie)))
-            .merge(socket::way_route(Arc::clone(&view.status)))
-            .merge(socket::flags_route(self.flags))
-            .merge(records);
-        let secrets = Secrets {
-            cookie: move || cookie.current(),
-            node: view.status.attached.clone(),
-            tls_files: self.tls_files,
-        };
-        let view = Arc::clone(view) as Arc<dyn View>;
-        let server = socket::serve_with(self.listener, view, secrets, routes, stop.clone());
-        tasks.spawn(log_failure("the unix socket", server));
+        let routes = socket::routes(view, self.flags, self.tls_files);
+        let routes = routes.merge(orders).merge(records);
+        tasks.spawn(socket::serve(self.listener, routes, stop.clone()));
     }
 }
 

@@ -16,12 +16,13 @@ use crate::configuration::{AgentConfig, ConfigError};
 use crate::error::AgentError;
 use crate::release::erl_flags::ErlFlags;
 
-/// What happens when one of them is not available.
+/// What happens when the webhook's URL can't be read, or the admin address is taken.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum IfMissing {
+pub enum IfMissing {
     /// The agent doesn't start, or refuses the new configuration.
     Fail,
-    /// The agent warns and goes on, because an application waits for its start.
+    /// The agent warns and goes on, because an application waits for its start. It takes the
+    /// address when that becomes free, and the default one when the node listens, or after 5 s.
     Warn,
 }
 

@@ -81,17 +81,13 @@ impl AgentStatus {
     }
 }
 
-/// The JSON of the status: [`AgentStatus`], which can't gain a field, and further keys.
+/// The JSON of the status. Elixir's `status` has only the keys of [`AgentStatus`].
 #[derive(Serialize, Deserialize)]
 pub(crate) struct FullStatus {
     #[serde(flatten)]
     pub(crate) status: AgentStatus,
-    /// Older agents leave it out.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) first_round_ended: Option<bool>,
-    /// Older agents leave it out.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) health: Option<Health>,
+    pub(crate) first_round_ended: bool,
+    pub(crate) health: Health,
     /// The page's default port, if other nodes on this host may be pinned to it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) contested_port: Option<u16>,
@@ -108,9 +104,8 @@ pub struct NodeStatus {
     pub reason: Option<ReasonStatus>,
     /// The source of the cookie, never the cookie.
     pub cookie_source: String,
-    /// The port of EPMD on all hosts. Older agents leave it out.
-    #[serde(default)]
-    pub epmd_port: Option<u16>,
+    /// The port of EPMD on all hosts.
+    pub epmd_port: u16,
     /// The node's port, when it runs without EPMD.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub port: Option<u16>,
@@ -219,8 +214,7 @@ pub struct PeerStatus {
     pub connected_ms: Option<u64>,
     /// Further data from the sources, such as the region.
     pub labels: BTreeMap<String, String>,
-    /// The sources that list it now. Older agents leave them out.
-    #[serde(default)]
+    /// The sources that list it now.
     pub sources: Vec<String>,
 }
 
@@ -231,8 +225,7 @@ pub struct ReasonStatus {
     pub code: String,
     /// One sentence.
     pub text: String,
-    /// What to do about it. Older agents leave it out.
-    #[serde(default)]
+    /// What to do about it.
     pub cure: String,
     /// Whether a person has to fix it. Other failures pass by themselves.
     #[serde(default)]

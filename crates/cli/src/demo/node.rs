@@ -3,7 +3,6 @@
 use std::io::{BufRead as _, Read as _, Write as _};
 use std::net::Ipv4Addr;
 use std::process::ExitCode;
-use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::sync::mpsc::UnboundedReceiver;
@@ -12,7 +11,7 @@ use trunkline_cluster::{Cluster, ClusterConfig, ClusterEvent, RustNode};
 use trunkline_discovery::Env;
 use trunkline_discovery::strategies::{self, Topology};
 use trunkline_node::probe::ProbeConfig;
-use trunkline_node::{Node, NodeEvent, NodeEvents, NodeType, StartError, SystemResolver};
+use trunkline_node::{Node, NodeEvent, NodeEvents, NodeType, StartError};
 use trunkline_proto::{Cookie, NodeName};
 use trunkline_reconcile::{Config, Event};
 
@@ -82,9 +81,7 @@ async fn serve(setup: NodeSetup) -> Result<std::convert::Infallible, String> {
             stable_after: BACKOFF,
             ..Config::default()
         },
-        topologies: vec![topology],
-        seed: rand::random(),
-        resolver: Arc::new(SystemResolver),
+        ..ClusterConfig::new(vec![topology])
     };
 
     // Paused until there is a subscriber, which then misses no failure.

@@ -32,7 +32,7 @@ use crate::reach::peer::Peer;
 /// The nodes whose planned stop may excuse their absence. A lasting reason is never excused.
 pub(super) fn planned_stops(agents: &[LocalAgent]) -> BTreeSet<String> {
     let of_agent = |agent: &LocalAgent| {
-        let (status, mut planned) = (&agent.status, agent.health().draining);
+        let (status, mut planned) = (&agent.status, agent.health.draining.clone());
         let peers = status.absent().into_iter().map(|it| (&it.node, &it.reason));
         for (node, why) in peers.chain([(&status.node.name, &status.node.reason)]) {
             if why.as_ref().is_some_and(|why| why.lasting) {

@@ -36,8 +36,7 @@ impl<'a> Agents<'a> {
             .iter()
             .any(|it| is_examined(it) && is_pending(it))
         {
-            let connects =
-                |it: &LocalAgent| it.status.node.attached && it.first_round_ended() == Some(false);
+            let connects = |it: &LocalAgent| it.status.node.attached && !it.first_round_ended;
             let starts = |it: &LocalAgent| is_examined(it) && (is_pending(it) || connects(it));
             self.ask_while(starts, self.limit).await;
         }
@@ -47,7 +46,7 @@ impl<'a> Agents<'a> {
     /// reported as silent.
     pub(super) async fn await_hosts(&mut self, is_examined: impl Fn(&LocalAgent) -> bool) {
         let is_undecided = |it: &LocalAgent| {
-            let health = it.health();
+            let health = &it.health;
             let is_alone = is_examined(it) && it.status.node.attached && it.status.links.is_empty();
             is_alone && !awaited_hosts(it).is_empty() && !health.left_out.iter().any(|it| it.silent)
         };
@@ -72,7 +71,7 @@ impl<'a> Agents<'a> {
 /// Whether the agent is not attached, and has neither a reason nor a planned stop.
 pub(super) fn is_pending(agent: &LocalAgent) -> bool {
     let node = &agent.status.node;
-    !node.attached && node.reason.is_none() && !agent.health().draining.contains(&node.name)
+    !node.attached && node.reason.is_none() && !agent.health.draining.contains(&node.name)
 }
 
 /// The hosts that have not answered `learn` yet. A source that fails asks them no more.
@@ -80,7 +79,7 @@ pub(super) fn awaited_hosts(agent: &LocalAgent) -> BTreeSet<String> {
     let mut sources = agent.status.topologies.iter().flat_map(|it| &it.sources);
     match sources.any(|it| it.error.is_some()) {
         true => BTreeSet::new(),
-        false => agent.health().awaited_hosts,
+        false => agent.health.awaited_hosts.clone(),
     }
 }
 

@@ -18,7 +18,7 @@ impl AgentWays {
     /// `epmd_port` is that of the command. Another EPMD than the agent's has other nodes, which may
     /// have the same names.
     pub(crate) fn new(agent: Option<&LocalAgent>, epmd_port: u16) -> Self {
-        let agent = agent.filter(|agent| agent.status.node.epmd_port == Some(epmd_port));
+        let agent = agent.filter(|agent| agent.status.node.epmd_port == epmd_port);
         Self(agent.cloned().map(Arc::new))
     }
 

@@ -22,7 +22,7 @@ pub(crate) struct Listed {
 impl Listed {
     /// Leaves out the peers that are away on purpose.
     pub(super) fn of(agent: &LocalAgent) -> Self {
-        let planned = agent.health().draining;
+        let planned = &agent.health.draining;
         let mut absent = agent.status.absent();
         absent.retain(|peer| !peer.runs_other_image() && !planned.contains(&peer.node));
         let absent = absent.into_iter().map(|peer| {

@@ -203,7 +203,7 @@ fn with_epmd_of_node(release: &ReleaseArgs, agent: Option<&LocalAgent>, env: &En
     let mut release = release.clone();
     if let (Some(agent), None, None) = (agent, release.epmd_port, env.get("ERL_EPMD_PORT")) {
         let port = agent.status.node.epmd_port;
-        release.epmd_port = port.filter(|port| *port != DEFAULT_PORT);
+        release.epmd_port = (port != DEFAULT_PORT).then_some(port);
     }
     release
 }

@@ -131,18 +131,9 @@ async fn agent_obstacle(
         }
     };
 
-    let failure = |what, cure| Failure::operation(what, agent.node.to_string(), cure);
-    match agent.first_round_ended() {
-        Some(true) => Ok(None),
-        Some(false) => Ok(Some(failure(
-            "the first round of connects has not ended",
-            DOCTOR,
-        ))),
-        None => Err(failure(
-            "the agent is too old for --first-round",
-            "restart it with this version, or use --min-peers",
-        )),
-    }
+    let what = "the first round of connects has not ended";
+    let failure = || Failure::operation(what, agent.node.to_string(), DOCTOR);
+    Ok((!agent.first_round_ended).then(failure))
 }
 
 async fn enough_peers(

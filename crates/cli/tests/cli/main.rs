@@ -12,6 +12,7 @@ mod cookie;
 mod demo;
 mod discover;
 mod discover_fly;
+mod elixir_port;
 mod env;
 mod env_fly;
 mod env_guesses;

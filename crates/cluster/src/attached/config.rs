@@ -3,8 +3,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use trunkline_node::probe::ProbeConfig;
 use trunkline_node::{Resolve, SystemResolver, Tls};
 use trunkline_proto::{Cookie, NameError, NodeName};
+
+use crate::beam::cookie::ReadCookie;
+use crate::remote::hidden_nodes::InnerLink;
 
 /// Which node to attach to, and how.
 #[derive(Clone, Debug)]
@@ -28,6 +32,12 @@ pub struct AttachConfig {
     pub resolver: Arc<dyn Resolve>,
     /// The TLS options for the node and its peers. Default: plain TCP.
     pub tls: Option<Tls>,
+    /// Gives the cookie again whenever the node refuses it.
+    pub cookie_source: Option<Arc<dyn ReadCookie>>,
+    /// Whether the node runs on this host, wherever its name leads.
+    pub is_here: bool,
+    /// Where the Elixir package takes our link, in place of the node's port.
+    pub inner: Option<InnerLink>,
 }
 
 impl AttachConfig {
@@ -42,6 +52,9 @@ impl AttachConfig {
             max_connects: 64,
             resolver: Arc::new(SystemResolver),
             tls: None,
+            cookie_source: None,
+            is_here: false,
+            inner: None,
         }
     }
 
@@ -49,6 +62,18 @@ impl AttachConfig {
     /// with `rem-`. A node that answers `not_allowed` gets the name without that prefix.
     pub fn agent_name(&self) -> Result<NodeName, NameError> {
         format!("rem-trunkline-{}@{}", self.node.alive(), self.node.host()).parse()
+    }
+
+    /// How peers are probed. It has no cookie, because that may change.
+    pub fn probing(&self) -> Result<ProbeConfig, NameError> {
+        Ok(ProbeConfig {
+            timeout: self.connect_timeout,
+            epmd_port: self.epmd_port,
+            peer_port: self.port,
+            resolver: Arc::clone(&self.resolver),
+            tls: self.tls.clone(),
+            ..ProbeConfig::new(self.probe_name()?)
+        })
     }
 
     /// The name that our probes use towards peers, with `rem-` as in

@@ -107,7 +107,7 @@ impl Work {
 
                 let attempt = async move {
                     let _one_at_a_time = gate.lock().await;
-                    member.connect_unless_booting(target, proof, caution).await
+                    member.connect(target, proof, caution).await
                 };
                 let work = async move {
                     tokio::select! {

@@ -15,6 +15,7 @@ use trunkline_node::Node;
 use trunkline_node::epmd::server::Server;
 use trunkline_node::probe::ProbeConfig;
 use trunkline_proto::{Cookie, Reason};
+use trunkline_reconcile::boot::Caution;
 use trunkline_reconcile::{Attempt, Dial, Proof};
 
 use crate::pretend::name;
@@ -128,7 +129,7 @@ async fn peer_is_looked_at_before_its_link_only_if_it_shares_mnesia() {
     for proof in [Proof::WhenItFails, Proof::No] {
         for (db_nodes, is_tested) in [("[[peer@h]]", false), ("[[peer@h], [other@h]]", true)] {
             let scene = Scene::new().await;
-            scene.member.set_joins(Joins::Auto);
+            scene.member.board().set_joins(Joins::Auto);
             let peer = scene.peer("peer", COOKIE).await;
             let select = move |_, _| async move { Ok(db_nodes.parse().unwrap()) };
             peer.node.export("ets", "select", select);
@@ -142,7 +143,7 @@ async fn peer_is_looked_at_before_its_link_only_if_it_shares_mnesia() {
                 async { Ok(term!(nothing)) }
             });
 
-            let attempt = scene.member.connect(peer.dial(), proof).await;
+            let attempt = scene.member.connect(peer.dial(), proof, Caution::Off).await;
             assert_eq!(attempt.result, Ok(()));
             assert_eq!(
                 looked.try_recv().ok(),
@@ -183,7 +184,7 @@ impl Scene {
             ..ProbeConfig::new(name(PROBE))
         };
         let (member, events) = RustNode::new(start(&epmd, "me", COOKIE).await, probing);
-        member.set_joins(Joins::Direct);
+        member.board().set_joins(Joins::Direct);
         Self {
             member: Arc::new(member),
             epmd,
@@ -209,7 +210,7 @@ impl Scene {
     fn connect(&self, peer: &Peer) -> JoinHandle<Attempt> {
         let member = Arc::clone(&self.member);
         let dial = peer.dial();
-        tokio::spawn(async move { member.connect(dial, Proof::WhenItFails).await })
+        tokio::spawn(async move { member.connect(dial, Proof::WhenItFails, Caution::Off).await })
     }
 }
 

@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use trunkline_cluster::Change;
+use trunkline_discovery::DiscoverError;
 use trunkline_discovery::dns::{Said, Verdict};
 use trunkline_discovery::error::DnsFailure;
-use trunkline_discovery::{DiscoverError, Env};
 
 use crate::logs::Logs;
 use crate::pretend::{Stage, answer, topology};
@@ -19,10 +19,7 @@ async fn missing_name_of_the_own_app_is_one_note_and_warns_with_the_third_answer
         ("shop.internal", Said::Refused, 0, [2; 4]),
     ] {
         let logs = Logs::start();
-        let stage = Stage::new();
-        stage
-            .cluster
-            .set_env(&Env::from_iter([("FLY_APP_NAME", "shop")]));
+        let stage = Stage::with_env(&[("FLY_APP_NAME", "shop")]);
         let (second, answers) = topology("second");
         let change = Change {
             set: vec![second],

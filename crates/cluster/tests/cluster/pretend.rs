@@ -7,11 +7,12 @@ use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use tokio::sync::{Notify, mpsc};
 use trunkline_cluster::planned::{Notice, Word};
-use trunkline_cluster::{Cluster, ClusterConfig, Member, MemberError, MemberEvent};
+use trunkline_cluster::{Board, Cluster, ClusterConfig, Member, MemberError, MemberEvent};
 use trunkline_discovery::health::CheckKind;
 use trunkline_discovery::strategies::Topology;
 use trunkline_discovery::{BuiltSource, DiscoverError, HealthCheck, Source, SourceCx};
 use trunkline_proto::{Creation, NodeName, Reason};
+use trunkline_reconcile::boot::Caution;
 use trunkline_reconcile::evidence::{Answer, Kind, Peer};
 use trunkline_reconcile::{Attempt, Dial, Proof};
 
@@ -27,7 +28,7 @@ pub(crate) struct Stage {
 
 impl Stage {
     pub(crate) fn new() -> Self {
-        Self::with(None, false)
+        Self::with(None, false, &[])
     }
 
     pub(crate) fn checked(port: u16) -> Self {
@@ -38,14 +39,18 @@ impl Stage {
             rise: 1.try_into().unwrap(),
             fall: 1.try_into().unwrap(),
         };
-        Self::with(Some(check), false)
+        Self::with(Some(check), false, &[])
     }
 
     pub(crate) fn stubborn() -> Self {
-        Self::with(None, true)
+        Self::with(None, true, &[])
     }
 
-    fn with(health_check: Option<HealthCheck>, stubborn: bool) -> Self {
+    pub(crate) fn with_env(env: &[(&str, &str)]) -> Self {
+        Self::with(None, false, env)
+    }
+
+    fn with(health_check: Option<HealthCheck>, stubborn: bool, env: &[(&str, &str)]) -> Self {
         let (events, received) = mpsc::unbounded_channel();
         let (answers, script) = mpsc::channel(8);
         let source = Script { script, stubborn };
@@ -57,7 +62,10 @@ impl Stage {
             off: None,
         };
         let member = Pretender::new(events.clone());
-        let config = ClusterConfig::new(vec![topology]);
+        let config = ClusterConfig {
+            env: env.iter().copied().collect(),
+            ..ClusterConfig::new(vec![topology])
+        };
         let cluster = Cluster::start(name("me@h"), member.lend(), received, config);
         Self {
             cluster,
@@ -162,6 +170,7 @@ pub(crate) struct Pretender {
 /// The cluster's side.
 #[derive(Debug)]
 struct Lent {
+    board: Board,
     state: Arc<Mutex<State>>,
     released: Arc<Notify>,
     events: mpsc::UnboundedSender<MemberEvent>,
@@ -195,6 +204,7 @@ impl Pretender {
     fn lend(&self) -> impl Member + use<> {
         let (state, released) = (Arc::clone(&self.state), Arc::clone(&self.released));
         Lent {
+            board: Board::default(),
             state,
             released,
             events: self.events.clone(),
@@ -239,6 +249,10 @@ impl Pretender {
 }
 
 impl Member for Lent {
+    fn board(&self) -> &Board {
+        &self.board
+    }
+
     fn tell(&self, notice: Notice, peers: Vec<NodeName>) -> BoxFuture<'_, ()> {
         let words = peers.iter().map(|_| notice.word);
         self.state.lock().unwrap().told.extend(words);
@@ -251,7 +265,7 @@ impl Member for Lent {
         async { Some(false) }.boxed()
     }
 
-    fn connect(&self, target: Dial, _: Proof) -> BoxFuture<'_, Attempt> {
+    fn connect(&self, target: Dial, _: Proof, _: Caution) -> BoxFuture<'_, Attempt> {
         let mut state = self.state.lock().unwrap();
         state.dialled.push(target.node.clone());
         if state.dead_host.as_ref() == Some(&target.node) {

@@ -9,10 +9,11 @@ use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
-use trunkline_cluster::{Cluster, ClusterConfig, Member, MemberError, MemberEvent};
+use trunkline_cluster::{Board, Cluster, ClusterConfig, Member, MemberError, MemberEvent};
 use trunkline_discovery::strategies::Topology;
 use trunkline_discovery::{BuiltSource, DiscoverError, Poll, PollCx, Polling};
 use trunkline_proto::{Creation, NodeName};
+use trunkline_reconcile::boot::Caution;
 use trunkline_reconcile::evidence::{Answer, Kind, Peer};
 use trunkline_reconcile::sharing::{Entry, Question};
 use trunkline_reconcile::{Attempt, Dial, Proof};
@@ -33,6 +34,7 @@ struct Node {
 
 #[derive(Debug)]
 struct Pretender {
+    board: Board,
     site: Site,
     me: NodeName,
 }
@@ -91,6 +93,7 @@ impl Site {
             off: None,
         };
         let member = Pretender {
+            board: Board::default(),
             site: self.clone(),
             me: me.clone(),
         };
@@ -110,7 +113,11 @@ impl Site {
 }
 
 impl Member for Pretender {
-    fn connect(&self, target: Dial, _: Proof) -> BoxFuture<'_, Attempt> {
+    fn board(&self) -> &Board {
+        &self.board
+    }
+
+    fn connect(&self, target: Dial, _: Proof, _: Caution) -> BoxFuture<'_, Attempt> {
         let mut site = self.site.0.lock().unwrap();
         let pair = [(&self.me, &target.node), (&target.node, &self.me)];
         if pair.iter().all(|(node, _)| site.contains_key(*node)) {

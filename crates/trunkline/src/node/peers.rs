@@ -20,7 +20,6 @@ use trunkline_cluster::RustNode;
 use trunkline_cluster::build_cx;
 use trunkline_cluster::lock;
 use trunkline_cluster::{Cluster, ClusterConfig};
-use trunkline_cluster::{Member as _, MemberEvents};
 
 impl Node {
     /// Keeps this node connected to the nodes of a topology from now on. A node can join several.
@@ -87,27 +86,22 @@ impl Node {
         waited.cancel();
     }
 
-    /// This node for [`Cluster::start`], which has more settings than [`join`](Self::join).
-    // For the agent. `MemberEvents` is a type of tokio, so this is not part of the public API.
-    #[doc(hidden)]
-    pub fn member(&self) -> (RustNode, MemberEvents) {
-        let (member, events) = RustNode::new(self.core().clone(), self.shared.probing.clone());
-        if let Some(board) = member.board() {
-            board.set_dead_after(self.shared.options.dead_after);
-        }
-        (member, events)
-    }
-
     fn start_cluster(&self) -> Cluster {
         let _entered = self.shared.own_thread.get().map(|it| it.runtime.enter());
-        let (member, events) = self.member();
-        let mut config = ClusterConfig::new(Vec::new());
-        config.resolver = std::sync::Arc::clone(&self.shared.probing.resolver);
+        let (member, events) = RustNode::new(self.core().clone(), self.shared.probing.clone());
+        Cluster::start(self.name().clone(), member, events, self.cluster_config())
+    }
+
+    fn cluster_config(&self) -> ClusterConfig {
+        let mut config = ClusterConfig {
+            resolver: std::sync::Arc::clone(&self.shared.probing.resolver),
+            dead_after: self.shared.options.dead_after,
+            env: Env::from_process(),
+            allows_guest: true,
+            ..ClusterConfig::new(Vec::new())
+        };
         config.engine.connect_timeout = self.shared.probing.timeout;
-        let cluster = Cluster::start(self.name().clone(), member, events, config);
-        cluster.allow_guest();
-        cluster.set_env(&Env::from_process());
-        cluster
+        config
     }
 
     /// The status of discovery and joins. `None` before the first [`join`](Self::join).
@@ -261,6 +255,8 @@ fn failing_their_check(cluster: &Cluster) -> Vec<NodeName> {
 
 #[cfg(test)]
 mod tests {
+    use trunkline_cluster::Member as _;
+
     use super::*;
 
     #[test]
@@ -276,7 +272,13 @@ mod tests {
     #[tokio::test]
     async fn dead_after_is_off_by_default_and_reaches_the_member() {
         let builder = || Node::builder("a@127.0.0.1").cookie("c").hidden().listen([]);
-        let of_member = |node: Node| *node.member().0.board().unwrap().watch_dead_after().borrow();
+        let of_member = |node: Node| {
+            let (member, events) = RustNode::new(node.core().clone(), node.shared.probing.clone());
+            let after = member.board().watch_dead_after();
+            let _cluster =
+                Cluster::start(node.name().clone(), member, events, node.cluster_config());
+            *after.borrow()
+        };
         assert_eq!(of_member(builder().start().await.unwrap()), None);
 
         let after = Duration::from_secs(2);

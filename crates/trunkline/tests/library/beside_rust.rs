@@ -8,6 +8,7 @@ use trunkline_cluster::{Member as _, MemberEvent, MemberEvents};
 use trunkline_node::epmd::server::Server;
 use trunkline_node::{Node, Target};
 use trunkline_proto::{Cookie, Reason};
+use trunkline_reconcile::boot::Caution;
 use trunkline_reconcile::{Dial, Proof};
 
 use crate::limits::above_64_mib_when_decoded;
@@ -63,7 +64,10 @@ impl Service {
             address: None,
             port,
         };
-        self.agent.connect(dial, Proof::WhenItFails).await.result
+        self.agent
+            .connect(dial, Proof::WhenItFails, Caution::Off)
+            .await
+            .result
     }
 }
 

@@ -2,6 +2,7 @@ defmodule Mix.Tasks.Compile.Trunkline do
   @moduledoc false
   # Only Hex has a package with the binary. This compiler puts one into the application's priv/, where a release
   # without the step and `iex -S mix` find it. It takes the local release files, or builds a git dependency.
+  # It refuses a binary of another protocol, also that from Hex.
   # It writes only to stderr, and not through `Mix.shell/0`, which prints a heading to stdout: scripts read that.
 
   use Mix.Task.Compiler
@@ -12,16 +13,37 @@ defmodule Mix.Tasks.Compile.Trunkline do
 
   @impl true
   def run(_args) do
-    copy = Path.join(Mix.Project.app_path(), "priv/trunkline")
-
-    cond do
-      source = Binary.local(Binary.here()) -> unless current?(copy, source), do: update(copy, source)
-      Binary.from_cargo?(target()) and Binary.built?(copy, target()) -> :ok
-      true -> without_files(copy, target())
-    end
-
+    binary = if Binary.packed?(), do: Binary.bundled(), else: provide()
+    with true <- binary != nil, {:error, why} <- Binary.check(binary, Binary.here()), do: refuse(why)
     {:noop, []}
   end
+
+  defp provide do
+    cond do
+      source = Binary.local(Binary.here()) -> unless current?(copy(), source), do: update(copy(), source)
+      Binary.from_cargo?(target()) and Binary.built?(copy(), target()) -> :ok
+      true -> without_files(copy(), target())
+    end
+
+    if File.exists?(copy()), do: copy()
+  end
+
+  defp copy, do: Path.join(Mix.Project.app_path(), "priv/trunkline")
+
+  # `mix test` needs no binary, and a release for another machine gets another one.
+  defp refuse(why) do
+    unless Binary.packed?(), do: File.rm(copy())
+
+    if for_production?() and target() == Binary.here() do
+      mark_unfinished()
+      Mix.raise(why)
+    else
+      IO.puts(:stderr, why)
+    end
+  end
+
+  # With this file from an earlier run, Mix would take a failed build for done. The next compiler writes it.
+  defp mark_unfinished, do: File.rm(Path.join(Mix.Project.compile_path(), "trunkline.app"))
 
   defp target do
     target = Application.get_env(:trunkline, :target)
@@ -59,8 +81,7 @@ defmodule Mix.Tasks.Compile.Trunkline do
   end
 
   defp build(copy, target) do
-    # With this file from an earlier run, Mix would take a failed build for done. The next compiler writes it.
-    File.rm(Path.join(Mix.Project.compile_path(), "trunkline.app"))
+    mark_unfinished()
 
     case Cargo.build(Binary.checkout(), target) do
       {:ok, binary} -> Binary.copy_built!(binary, copy, target)
@@ -79,7 +100,7 @@ defmodule Mix.Tasks.Compile.Trunkline do
 
   defp update(copy, source) do
     File.rm(copy)
-    binary = Binary.install(Binary.here())
+    binary = Binary.fetch(Binary.here())
     File.mkdir_p!(Path.dirname(copy))
     File.cp!(binary, copy)
     File.touch!(copy, File.stat!(source, time: :posix).mtime)

@@ -11,6 +11,7 @@ use trunkline_cluster::{AttachConfig, Attached, Joins, Member as _, MemberEvent,
 use trunkline_interop::otp::{Epmd, Otp};
 use trunkline_interop::scripted::greeting;
 use trunkline_proto::{Cookie, Flags, Reason};
+use trunkline_reconcile::boot::Caution;
 use trunkline_reconcile::{Attempt, Dial, Proof};
 
 use crate::attached::site::{COOKIE, SOON, name, recorded, start, until_on};
@@ -66,13 +67,13 @@ impl Queue {
         let mut config = AttachConfig::new(name(1), Cookie::new(COOKIE.as_bytes())?);
         (config.epmd_port, config.connect_timeout) = (epmd.port, SOON);
         let (member, mut events) = Attached::start(config).await?;
-        member.set_joins(Joins::Direct);
+        member.board().set_joins(Joins::Direct);
         let mut next = async || tokio::time::timeout(SOON, events.recv()).await.unwrap();
         while !matches!(next().await.unwrap(), MemberEvent::Attached { .. }) {}
         let member = Arc::new(member);
         let connect = |dial| {
             let member = Arc::clone(&member);
-            tokio::spawn(async move { member.connect(dial, Proof::No).await })
+            tokio::spawn(async move { member.connect(dial, Proof::No, Caution::Off).await })
         };
 
         let listener = TcpListener::bind((Ipv4Addr::new(127, 0, 0, AHEAD + 1), 0)).await?;

@@ -8,7 +8,7 @@ use crate::config::{AgentConfig, Checked, NodeOptions, check};
 
 fn checked(text: &str, vars: &[(&str, &str)]) -> Checked {
     let env = vars.iter().copied().collect();
-    check(Some((Path::new("x.toml"), text)), &env)
+    check(Some((Path::new("x.toml"), text)), None, &env)
 }
 
 fn findings(text: &str, vars: &[(&str, &str)]) -> String {

@@ -75,7 +75,7 @@ mod tests {
                 "lists_self": true, "sources": [],
                 "peers": [{
                     "node": "db@10.0.0.9", "state": state, "health": "failing", "failures": 0,
-                    "labels": {},
+                    "labels": {}, "sources": [],
                 }],
             });
             let advice = of_droplets(&node, why, &serde_json::from_value(topology).unwrap());

@@ -40,7 +40,7 @@ const LINK: &[(&str, &str)] = &[
 
 pub(super) fn review(exam: &Examination, report: &mut Report) {
     for agent in &exam.agents {
-        let findings = judge(&agent.node, &agent.health(), report);
+        let findings = judge(&agent.node, &agent.health, report);
         report.add(Subject::Host, findings);
     }
 }

@@ -15,7 +15,7 @@ pub(super) fn review(exam: &Examination, report: &mut Report) {
     });
 
     for agent in &exam.agents {
-        let Some(port) = agent.contested_port() else {
+        let Some(port) = agent.contested_port else {
             continue;
         };
         let hint = format!(

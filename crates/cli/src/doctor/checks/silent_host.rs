@@ -36,7 +36,7 @@ pub(super) fn explain(node: &NodeName, finding: &mut Finding, exam: &Examination
 
     let agents = &exam.agents;
     let survey = &exam.survey;
-    let by_agent = || agents.iter().find_map(|it| of_agent(node, &it.health()));
+    let by_agent = || agents.iter().find_map(|it| of_agent(node, &it.health));
     if finding.is_host_silent
         && let Some(symptom) = of_survey(node, survey).or_else(by_agent)
     {

@@ -41,9 +41,9 @@ pub(super) fn unhealthy(exam: &Examination) -> impl Iterator<Item = &[NodeName; 
 /// A tag may also list a database. So only silence beside a node without a peer is a failure.
 fn left_out(agent: &LocalAgent, exam: &Examination) -> Vec<Finding> {
     let is_alone = agent.status.links.is_empty() && exam.targets.nodes.contains(&agent.node);
-    let hosts = agent.health().left_out.into_iter().map(|it| {
+    let hosts = agent.health.left_out.iter().map(|it| {
         let text = format!("{} lists {}, but {}", it.source, it.host, it.text);
-        let finding = SOURCE.fail("left_out", text, it.cure);
+        let finding = SOURCE.fail("left_out", text, &it.cure);
         finding.warning_if(!(it.silent && is_alone))
     });
 

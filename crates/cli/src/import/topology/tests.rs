@@ -17,6 +17,7 @@ fn imported(topologies: &str) -> String {
     let text = text::toml(&found.source, &topologies, &found.notes);
     let checked = check(
         Some((Path::new("x.toml"), &text)),
+        None,
         &Env::from_iter([("", ""); 0]),
     );
     assert!(

@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-use trunkline_agent::config::{Checked, Finding, check_with_fallback, text_from, text_of};
+use trunkline_agent::config::{Checked, Finding, check, text_from, text_of};
 use trunkline_discovery::Env;
 use trunkline_discovery::config::Millis;
 
@@ -53,7 +53,7 @@ pub(crate) fn run(args: &Args, cx: &Context) -> Result<ExitCode, Failure> {
         Some(_) => dead_after::agent_env(cx),
         None => cx.env.clone(),
     };
-    let mut checked = check_with_fallback(named.zip(text.as_deref()), cx.fallback(), &env);
+    let mut checked = check(named.zip(text.as_deref()), cx.fallback(), &env);
     checked.understood.take_if(|_| is_childs);
     let unread = answer.and_then(|answer| add(answer, &mut checked));
     let unread = unread.filter(|_| cx.file_with_topologies().is_none());

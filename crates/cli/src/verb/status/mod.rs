@@ -42,7 +42,7 @@ pub(crate) fn run(args: &Args, cx: &Context) -> Result<ExitCode, Failure> {
     } else {
         output::text(&text::text(
             &agent.status,
-            &agent.health(),
+            &agent.health,
             change.as_ref(),
             args.syntax,
         ))?;
@@ -52,7 +52,7 @@ pub(crate) fn run(args: &Args, cx: &Context) -> Result<ExitCode, Failure> {
 
 /// The agent computes no fingerprints, because each takes more memory than it may use.
 async fn cookie_change(agent: &LocalAgent) -> Option<CookieChange> {
-    let told = agent.health().cookies?;
+    let told = agent.health.cookies.clone()?;
     let pair = cookies::of_agent(agent).await;
     let mut fingerprints = pair
         .iter()

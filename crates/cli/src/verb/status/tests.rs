@@ -22,7 +22,7 @@ fn with_health(peers: &[Value], health: Value) -> String {
 
 fn peer(node: &str, state: &str, more: Value) -> Value {
     let mut peer = json!({
-        "node": node, "state": state, "health": "unchecked", "failures": 0, "labels": {},
+        "node": node, "state": state, "health": "unchecked", "failures": 0, "labels": {}, "sources": [],
     });
     let more = more.as_object().unwrap().clone();
     peer.as_object_mut().unwrap().extend(more);
@@ -32,7 +32,7 @@ fn peer(node: &str, state: &str, more: Value) -> Value {
 fn status(topologies: &Value, more: Value) -> AgentStatus {
     let mut status = json!({
         "version": "1", "pid": 1, "uptime_ms": 1, "unlisted": [], "links": [],
-        "node": { "name": "app@10.0.0.5", "attached": true, "reason": null, "cookie_source": "" },
+        "node": { "name": "app@10.0.0.5", "attached": true, "reason": null, "cookie_source": "", "epmd_port": 4369 },
         "topologies": topologies,
     });
     let more = more.as_object().unwrap().clone();
@@ -56,7 +56,7 @@ fn problems_come_first() {
     let cookie = json!({
         "code": "cookie_mismatch", "text": "the cookies differ", "cure": "give both the same", "lasting": true,
     });
-    let closed = json!({"code": "closed", "text": "closed in the greeting"});
+    let closed = json!({"code": "closed", "text": "closed in the greeting", "cure": ""});
     let peers = [
         peer(
             "app@10.0.0.10",
@@ -128,7 +128,7 @@ fn agent_without_its_node_shows_the_reason() {
         json!({})
     )]);
     let node = json!({"node": {
-        "name": "a@h", "attached": false, "cookie_source": "",
+        "name": "a@h", "attached": false, "cookie_source": "", "epmd_port": 4369,
         "reason": {"code": "not_registered", "text": "epmd there knows no node a", "cure": "start the node"},
     }});
     assert_snapshot!(text(&status(&topologies, node), PLAIN), @r"
@@ -266,7 +266,7 @@ fn headline_has_the_stalled_links_of_connected_peers() {
 #[test]
 fn links_show_their_health_real_age_and_last_loss_and_bad_ones_come_first() {
     let connected = |node| peer(node, "connected", json!({"connected_ms": 4000}));
-    let closed = json!({"reason": {"code": "closed", "text": "closed"}});
+    let closed = json!({"reason": {"code": "closed", "text": "closed", "cure": ""}});
     let peers = [
         connected("b@h"),
         connected("c@h"),
@@ -304,8 +304,7 @@ fn links_show_their_health_real_age_and_last_loss_and_bad_ones_come_first() {
 
 #[test]
 fn draining_peers_are_no_problem_unless_a_person_is_needed() {
-    let reason =
-        |code, lasting| json!({"reason": {"code": code, "text": "why", "lasting": lasting}});
+    let reason = |code, lasting| json!({"reason": {"code": code, "text": "why", "cure": "", "lasting": lasting}});
     let peers = [
         peer("b@h", "connected", json!({"connected_ms": 4000})),
         peer("c@h", "waiting", reason("not_registered", false)),

@@ -282,7 +282,7 @@ fn answered(source: &SourceStatus) -> String {
     }
 }
 
-/// `what · fix`. Older agents send no fix.
+/// `what · fix`, without the parts that are empty.
 pub(super) fn join(parts: &[&str]) -> String {
     let parts = parts.iter().copied().filter(|part| !part.is_empty());
     parts.collect::<Vec<_>>().join(" · ")
