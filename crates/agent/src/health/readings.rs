@@ -223,7 +223,7 @@ mod tests {
         let latest = latest();
         let (sender, events) = mpsc::unbounded_channel();
         let peer = "b@h".parse().unwrap();
-        let why = String::new();
+        let why = "".into();
         let lost = ClusterEvent::Engine(Event::Lost { peer, why });
         sender.send(lost).unwrap();
         drop(sender);

@@ -7,7 +7,7 @@ use std::time::SystemTime;
 use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::time::{Instant, sleep_until};
 use tokio_util::sync::CancellationToken;
-use trunkline_cluster::planned::{LATE, is_closed};
+use trunkline_cluster::planned::LATE;
 use trunkline_cluster::{Cluster, ClusterEvent};
 use trunkline_reconcile::Event;
 
@@ -60,7 +60,7 @@ impl Inbox {
     fn push(&mut self, event: ClusterEvent) {
         let is_planned_end = self.cluster.is_planned_end(&event);
         let has_closed =
-            matches!(&event, ClusterEvent::Engine(Event::Lost { why, .. }) if is_closed(why));
+            matches!(&event, ClusterEvent::Engine(Event::Lost { why, .. }) if why.is_closed());
         let due = (has_closed && !is_planned_end).then(|| Instant::now() + LATE);
         let received = Received {
             event,

@@ -18,6 +18,7 @@ use trunkline_etf::Term;
 use trunkline_node::Target;
 use trunkline_node::probe::ProbeConfig;
 use trunkline_proto::{NodeName, Reason};
+use trunkline_reconcile::EndKind;
 
 use super::{Session, say};
 use crate::lock::lock;
@@ -63,7 +64,7 @@ impl Suspects {
     /// OTP ends a link with `wait_pending` when a new connection has the same name.
     pub(super) fn link_event(&self, event: &MemberEvent) {
         match event {
-            MemberEvent::LinkDown(peer, why) if why == "wait_pending" => {
+            MemberEvent::LinkDown(peer, why) if why.kind == EndKind::Replaced => {
                 let mut replaced = lock(&self.replaced);
                 if replaced.len() < MAX_REPLACED {
                     replaced.entry(peer.clone()).or_default();

@@ -6,7 +6,7 @@
 
 use trunkline_etf::{Pid, Term};
 use trunkline_proto::NodeName;
-use trunkline_reconcile::Membership;
+use trunkline_reconcile::{LinkEnd, Membership};
 
 use crate::beam::membership;
 use crate::member::notice::{AWAY_LIMIT, Notice, RECEIVER, TAG, Word};
@@ -21,7 +21,7 @@ pub(super) enum Seen {
     /// A link came to be.
     Up(NodeName),
     /// A link ended, for this reason.
-    Down(NodeName, String),
+    Down(NodeName, LinkEnd),
     /// An operator gave this order.
     Membership(Membership),
     /// The node or a peer says what it is about to do.
@@ -240,15 +240,17 @@ pub(super) fn is_of_hidden_node(message: &Term) -> bool {
     info.is_some_and(|info| info.contains(&hidden))
 }
 
-fn down_reason(info: &Term) -> String {
+fn down_reason(info: &Term) -> LinkEnd {
     let pairs = info.as_list().unwrap_or_default().iter();
     pairs
         .filter_map(Term::as_tuple)
         .find_map(|pair| match pair {
-            [key, reason] if key.is_atom("nodedown_reason") => Some(reason.to_string()),
+            [key, reason] if key.is_atom("nodedown_reason") => {
+                Some(reason.to_string().as_str().into())
+            }
             _ => None,
         })
-        .unwrap_or_else(|| "no reason given".to_owned())
+        .unwrap_or_else(|| "no reason given".into())
 }
 
 /// An application can take long to stop, and its peers should know meanwhile.

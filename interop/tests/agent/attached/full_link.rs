@@ -38,7 +38,7 @@ async fn disconnect_of_a_full_tls_link_does_not_block_net_kernel() -> Result<()>
             _ => {}
         }
     };
-    assert_eq!(reason, "disconnect");
+    assert_eq!(reason.text, "disconnect");
     until_on(&peer, "nodes()", "[]");
 
     until_on(&app, CONNECT, "true");

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use tokio::time::Instant;
-use trunkline_node::DownReason;
 use trunkline_proto::NodeName;
+use trunkline_reconcile::LinkEnd;
 
 /// A node that disconnects itself while it stops has no link for its notice. Its agent delivers the
 /// notice within this time.
@@ -38,10 +38,10 @@ pub(super) struct Ends(BTreeMap<NodeName, (Instant, Option<End>)>);
 
 impl Ends {
     /// The link to `peer` has ended, for the reason `why`.
-    pub(super) fn insert(&mut self, peer: &NodeName, why: &str, end: Option<End>) {
+    pub(super) fn insert(&mut self, peer: &NodeName, why: &LinkEnd, end: Option<End>) {
         self.0
             .retain(|node, (at, _)| node != peer && at.elapsed() < REMEMBERED);
-        if (end.is_some() || is_closed(why)) && self.0.len() < MAX_ENDS {
+        if (end.is_some() || why.is_closed()) && self.0.len() < MAX_ENDS {
             self.0.insert(peer.clone(), (Instant::now(), end));
         }
     }
@@ -58,10 +58,4 @@ impl Ends {
         let (at, end) = self.0.get(peer)?;
         end.filter(|_| at.elapsed() < REMEMBERED)
     }
-}
-
-/// Whether this is the reason when the peer disconnects, or when `global` follows it.
-pub fn is_closed(why: &str) -> bool {
-    let ours = [DownReason::Closed, DownReason::Disconnected];
-    matches!(why, "connection_closed" | "disconnect") || ours.iter().any(|it| it.to_string() == why)
 }

@@ -9,7 +9,7 @@ use trunkline_proto::NodeName;
 use trunkline_reconcile::Event;
 
 use super::Plans;
-use super::ends::{LATE, is_closed};
+use super::ends::LATE;
 use crate::cluster::event::ClusterEvent;
 use crate::member::dropped::{Dropped, WHY_LEFT};
 
@@ -64,7 +64,7 @@ impl LinkLines {
     /// Takes the event if it is the end or the start of a link. [`log`](Self::log) writes its line.
     pub(crate) fn take(&mut self, event: &ClusterEvent) -> bool {
         let (peer, waits) = match event {
-            ClusterEvent::Engine(Event::Lost { peer, why }) => (peer, is_closed(why)),
+            ClusterEvent::Engine(Event::Lost { peer, why }) => (peer, why.is_closed()),
             ClusterEvent::Engine(Event::Connected { peer }) => {
                 self.drops.remove(peer);
                 (peer, false)

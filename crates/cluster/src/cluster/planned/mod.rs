@@ -20,7 +20,7 @@ mod telling;
 #[cfg(test)]
 mod tests;
 
-pub use ends::{End, LATE, is_closed};
+pub use ends::{End, LATE};
 pub(crate) use held::Held;
 pub(crate) use lines::LinkLines;
 pub(crate) use plans::Plans;

@@ -7,8 +7,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 use trunkline_proto::{Creation, NodeName};
-
-use super::is_closed;
+use trunkline_reconcile::LinkEnd;
 
 /// How long a stop and a closed link are remembered.
 const LIMIT: Duration = Duration::from_secs(10);
@@ -39,8 +38,8 @@ impl PassedOn {
     }
 
     /// The link to this incarnation has ended, for the reason `why`.
-    pub(crate) fn link_down(&mut self, peer: &NodeName, creation: Option<Creation>, why: &str) {
-        self.closed.set(peer, creation.filter(|_| is_closed(why)));
+    pub(crate) fn link_down(&mut self, peer: &NodeName, creation: Option<Creation>, why: &LinkEnd) {
+        self.closed.set(peer, creation.filter(|_| why.is_closed()));
     }
 
     pub(super) fn explains_end(&self, peer: &NodeName) -> bool {

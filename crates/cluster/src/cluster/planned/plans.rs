@@ -4,9 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use tokio::time::Instant;
-use trunkline_node::DownReason;
 use trunkline_proto::{Creation, NodeName, Reason};
-use trunkline_reconcile::{Dial, Event, Membership, Status};
+use trunkline_reconcile::{Dial, EndKind, Event, LinkEnd, Membership, Status};
 
 use super::End;
 use super::ends::Ends;
@@ -307,7 +306,9 @@ impl Plans {
         self.membership = Membership::Joined;
         self.own_stop = self.own_stop.filter(|at| is_ahead(*at)).map(|_| limit());
         let peers: Vec<_> = self.peers.keys().cloned().collect();
-        peers.iter().for_each(|peer| self.link_ended(peer, ""));
+        peers
+            .iter()
+            .for_each(|peer| self.link_ended(peer, EndKind::Other));
     }
 
     /// Takes a notice. `links` are those of the local node.
@@ -427,10 +428,10 @@ impl Plans {
     }
 
     /// The member reports the end of a link.
-    pub(crate) fn link_down(&mut self, peer: &NodeName, why: &str) {
+    pub(crate) fn link_down(&mut self, peer: &NodeName, why: &LinkEnd) {
         self.resume_stop(peer);
         let end = self.peers.get(peer).and_then(Plan::end);
-        self.link_ended(peer, why);
+        self.link_ended(peer, why.kind);
         let end = end.filter(|_| self.peers.contains_key(peer));
         self.ends.insert(peer, why, end);
     }
@@ -447,13 +448,12 @@ impl Plans {
     }
 
     /// A node that stops or leaves closes its links. Silence is a lost host or a broken path.
-    fn link_ended(&mut self, peer: &NodeName, why: &str) {
+    fn link_ended(&mut self, peer: &NodeName, how: EndKind) {
         let plan = self.peers.get_mut(peer);
         let Some(plan) = plan.filter(|plan| plan.place == Place::Linked) else {
             return;
         };
-        let was_silent = why == "net_tick_timeout" || why == DownReason::TickTimeout.to_string();
-        if plan.word == Word::Draining || was_silent || !plan.holds() {
+        if plan.word == Word::Draining || how == EndKind::Silent || !plan.holds() {
             self.peers.remove(peer);
         } else {
             (plan.place, plan.until) = (Place::Away, Some(limit()));
@@ -476,7 +476,7 @@ impl Plans {
             Event::Connected { peer } => self.link_began(peer),
             Event::Lost { peer, why } => {
                 self.resume_stop(peer);
-                self.link_ended(peer, why);
+                self.link_ended(peer, why.kind);
             }
             Event::CannotConnect { peer, reason } => match self.peers.get(peer) {
                 _ if *reason == Reason::Left => self.insert(peer, Word::Left, Place::Away, None),
@@ -491,7 +491,7 @@ impl Plans {
                 _ => {}
             },
             Event::Forgotten { peer } => {
-                self.link_ended(peer, "");
+                self.link_ended(peer, EndKind::Other);
                 if let Some(plan) = self.peers.get_mut(peer) {
                     plan.place = Place::Forgotten;
                     plan.until.get_or_insert_with(limit);

@@ -26,7 +26,7 @@ async fn redialled_peer_still_stops_unless_it_restarted_or_lives_on() {
     ] {
         let mut plans = Plans::new("me@h".parse().unwrap());
         let notice = Notice::new(&peer, Word::Stopping).with(detail);
-        plans.link_down(&peer, CLOSED);
+        plans.link_down(&peer, &CLOSED.into());
         plans.hear(&notice, &BTreeSet::new());
 
         plans.link_began(&peer);
@@ -34,7 +34,7 @@ async fn redialled_peer_still_stops_unless_it_restarted_or_lives_on() {
             plans.hear(&Notice::new(&peer, word), &BTreeSet::from([peer.clone()]));
         }
         sleep(Duration::from_secs(seconds)).await;
-        plans.link_down(&peer, why);
+        plans.link_down(&peer, &why.into());
         assert_eq!(plans.cause_of_end(&peer).is_some(), is_planned, "{case:?}");
 
         // The plan also explains the failed dials that follow.

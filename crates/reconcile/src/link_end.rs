@@ -1,0 +1,57 @@
+//! Why a link has ended.
+
+use alloc::string::String;
+use core::fmt;
+
+/// Why a link has ended. `Display` is the reason in the words of our node: an OTP node and a Rust
+/// node have different ones.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct LinkEnd {
+    /// What the rules go by.
+    pub kind: EndKind,
+    /// The reason that our node gives.
+    pub text: String,
+}
+
+/// The ends of a link that some rule tells apart.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum EndKind {
+    /// The peer closed the connection.
+    Closed,
+    /// Our node disconnected the peer, as `global` does.
+    Disconnected,
+    /// The peer was silent for the tick time.
+    Silent,
+    /// A new connection has the peer's name.
+    Replaced,
+    /// Any other reason, or none.
+    Other,
+}
+
+impl LinkEnd {
+    /// Whether this is the reason when the peer disconnects, or when `global` follows it.
+    pub const fn is_closed(&self) -> bool {
+        matches!(self.kind, EndKind::Closed | EndKind::Disconnected)
+    }
+}
+
+/// Reads OTP's `nodedown_reason`.
+impl From<&str> for LinkEnd {
+    fn from(reason: &str) -> Self {
+        let kind = match reason {
+            "connection_closed" => EndKind::Closed,
+            "disconnect" => EndKind::Disconnected,
+            "net_tick_timeout" => EndKind::Silent,
+            "wait_pending" => EndKind::Replaced,
+            _ => EndKind::Other,
+        };
+        let text = reason.into();
+        Self { kind, text }
+    }
+}
+
+impl fmt::Display for LinkEnd {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.text)
+    }
+}
