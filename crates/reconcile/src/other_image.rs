@@ -33,21 +33,27 @@ pub const fn is_on_fly(ip: IpAddr) -> bool {
 /// Nodes on Fly are called `<app>-<release>`. Both parts may contain a `-`, so only the first word
 /// is compared. `<app>` beside `<app>-<release>` is a wrong basename, which no deploy ends.
 pub fn find<'a>(peer: &NodeName, reason: &'a Reason) -> Option<&'a str> {
-    let Reason::NotRegistered { alive, registered } = reason else {
+    let Reason::NotRegistered {
+        alive, registered, ..
+    } = reason
+    else {
         return None;
     };
     let app = first_word(alive).filter(|_| peer.ip().is_some_and(is_on_fly))?;
-    let mut names = registered.split(',').map(str::trim);
+    let mut names = registered.iter().map(String::as_str);
     let is_other = |name: &str| !extends(name, alive) && !extends(alive, name);
     names.find(|name| first_word(name) == Some(app) && is_other(name))
 }
 
 /// Whether `peer` is called `<app>`, and its Fly Machine runs `<app>-<release>`.
 pub(crate) fn lacks_release(peer: &NodeName, reason: &Reason) -> bool {
-    let Reason::NotRegistered { alive, registered } = reason else {
+    let Reason::NotRegistered {
+        alive, registered, ..
+    } = reason
+    else {
         return false;
     };
-    let mut names = registered.split(',').map(str::trim);
+    let mut names = registered.iter().map(String::as_str);
     peer.ip().is_some_and(is_on_fly)
         && !involves_runner(reason)
         && names.any(|name| name != alive && extends(name, alive))
@@ -67,10 +73,13 @@ pub fn is_placeholder(
 /// Whether a machine lacks the expected node because it runs a runner of FLAME, or because the
 /// expected name is that of our own runner. A runner connects to its parent by itself.
 pub fn involves_runner(reason: &Reason) -> bool {
-    let Reason::NotRegistered { alive, registered } = reason else {
+    let Reason::NotRegistered {
+        alive, registered, ..
+    } = reason
+    else {
         return false;
     };
-    is_runner(alive) || registered.split(',').map(str::trim).any(is_runner)
+    is_runner(alive) || registered.iter().any(|name| is_runner(name))
 }
 
 /// FLAME's backends call each runner `<app>-flame-<20 random hex digits>`.
@@ -113,7 +122,8 @@ mod tests {
             let peer = format!("{alive}@fdaa::2").parse().unwrap();
             let reason = Reason::NotRegistered {
                 alive: alive.into(),
-                registered: registered.into(),
+                registered: registered.split_terminator(", ").map(Into::into).collect(),
+                more: 0,
             };
             let found = is_placeholder(&peer, &reason, |node| node.as_str() == linked);
             assert_eq!(found, expected, "{peer}: {registered}");
@@ -141,7 +151,8 @@ mod tests {
             let peer: NodeName = peer.parse().unwrap();
             let reason = Reason::NotRegistered {
                 alive: peer.alive().into(),
-                registered: registered.into(),
+                registered: registered.split_terminator(", ").map(Into::into).collect(),
+                more: 0,
             };
             assert_eq!(find(&peer, &reason), expected, "{peer}: {registered}");
         }

@@ -102,7 +102,8 @@ async fn epmd_failures_have_their_own_reasons() -> Result<()> {
         missing.result.unwrap_err(),
         Reason::NotRegistered {
             alive: "three".into(),
-            registered: "two, one".into()
+            registered: vec!["two".into(), "one".into()],
+            more: 0,
         }
     );
     epmd.stop();

@@ -228,7 +228,8 @@ mod tests {
     fn node_that_has_ended_or_refuses_the_agent_is_not_silent() {
         let gone = Reason::NotRegistered {
             alive: "a".to_owned(),
-            registered: String::new(),
+            registered: Vec::new(),
+            more: 0,
         };
         let closed = Reason::Closed {
             step: Step::Connect,

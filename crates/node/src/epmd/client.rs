@@ -180,7 +180,8 @@ impl QueryError {
             },
             Self::NotRegistered | Self::NameTaken => Reason::NotRegistered {
                 alive: alive.to_owned(),
-                registered: String::new(),
+                registered: Vec::new(),
+                more: 0,
             },
             Self::FileLimit(limit) => Reason::TooManyOpenFiles { limit },
         }

@@ -161,11 +161,10 @@ async fn find_in_names(addr: SocketAddr, alive: &str) -> Result<u16, Reason> {
     }
     let more = names.len().saturating_sub(LISTED);
     let names = names.into_iter().take(LISTED).map(|entry| entry.alive);
-    let more = (more > 0).then(|| format!("{more} more"));
-    let registered: Vec<String> = names.chain(more).collect();
     Err(Reason::NotRegistered {
         alive: alive.to_owned(),
-        registered: registered.join(", "),
+        registered: names.collect(),
+        more,
     })
 }
 

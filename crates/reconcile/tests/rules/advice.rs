@@ -15,7 +15,8 @@ fn on_fly(tag: Option<&str>, ours: &str, theirs: &str) -> Advice {
     };
     let reason = Reason::NotRegistered {
         alive: ours.into(),
-        registered: theirs.into(),
+        registered: theirs.split_terminator(", ").map(Into::into).collect(),
+        more: 0,
     };
     let peer = format!("{ours}@fdaa::2").parse().unwrap();
     host.advice(&peer, &reason).unwrap()
@@ -79,7 +80,8 @@ fn basename_without_the_image_on_fly_gets_the_advice_to_learn() {
         let peer: NodeName = peer.parse().unwrap();
         let reason = Reason::NotRegistered {
             alive: peer.alive().into(),
-            registered: registered.into(),
+            registered: registered.split_terminator(", ").map(Into::into).collect(),
+            more: 0,
         };
         let advice = Host::default().advice(&peer, &reason);
         assert_eq!(advice.is_some(), offers, "{peer}: {registered}");

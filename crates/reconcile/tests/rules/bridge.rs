@@ -32,7 +32,8 @@ fn blames_bridge(event: &Event) -> bool {
 fn bridge_address_is_named_once_and_a_corrected_name_is_connected() {
     let other_container = Reason::NotRegistered {
         alive: "app".into(),
-        registered: "db".into(),
+        registered: vec!["db".into()],
+        more: 0,
     };
     for reason in [silent(), other_container] {
         let mut world = world(INSIDE, Behaviour::Fails(reason));

@@ -38,7 +38,8 @@ fn alarm(world: &World) -> Option<Alarm> {
 fn not_registered(alive: &str, registered: &str) -> Reason {
     Reason::NotRegistered {
         alive: alive.into(),
-        registered: registered.into(),
+        registered: registered.split_terminator(", ").map(Into::into).collect(),
+        more: 0,
     }
 }
 

@@ -67,7 +67,8 @@ pub(crate) async fn check(peer: &Peer, addresses: &[IpAddr]) -> Vec<Finding> {
     if has_skipped_epmd && entries.iter().all(|entry| entry.alive != alive) {
         let why = Reason::NotRegistered {
             alive: alive.to_owned(),
-            registered: Vec::from_iter(entries.iter().map(|it| it.alive.as_str())).join(", "),
+            registered: entries.iter().map(|it| it.alive.clone()).collect(),
+            more: 0,
         };
         let cure = "wait a few seconds for the node to register again; if it doesn't, restart it";
         return vec![cannot_be_dialled(&why, cure)];

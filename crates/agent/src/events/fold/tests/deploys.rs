@@ -45,7 +45,8 @@ fn cannot_connect(alive: &str, reason: Reason) -> Event {
 fn not_started() -> Reason {
     Reason::NotRegistered {
         alive: "app".to_owned(),
-        registered: String::new(),
+        registered: Vec::new(),
+        more: 0,
     }
 }
 

@@ -71,7 +71,7 @@ impl Lister<'_> {
         text: &str,
         peer: &NodeName,
         why: &Reason,
-        registered: &str,
+        registered: &[String],
     ) -> Finding {
         if let Some(alive) = other_image::find(peer, why) {
             let text = format!("{text}: that machine runs {alive}, which is of another image");
@@ -79,7 +79,7 @@ impl Lister<'_> {
             return PEERS.warn(why.code(), text, cure);
         }
         let on_host = |alive| format!("{alive}@{}", peer.host()).parse::<NodeName>().ok();
-        let nodes = registered.split(", ").filter_map(on_host);
+        let nodes = registered.iter().filter_map(on_host);
         let nodes: Vec<_> = nodes.filter(|node| !is_helper(node)).collect();
         if nodes.is_empty() {
             let text = format!("{text}: no node is registered on that host");

@@ -50,7 +50,8 @@ fn findings(node: &str, lists: &str, connected: &str, why: Option<&Reason>) -> V
 fn said_beside(node: &str, peer: &str, connected: &str, registered: &str) -> String {
     let why = Reason::NotRegistered {
         alive: peer.parse::<NodeName>().unwrap().alive().into(),
-        registered: registered.into(),
+        registered: registered.split_terminator(", ").map(Into::into).collect(),
+        more: 0,
     };
     let lists = format!(r#"{{"dns_cluster", {{polls, "app.test", ["{peer}"]}}}}"#);
     let [finding] = &findings(node, &lists, connected, Some(&why))[..] else {
@@ -92,7 +93,8 @@ fn machine_of_a_flame_runner_is_no_missing_peer() {
     let judged = |registered: &str| {
         let why = Reason::NotRegistered {
             alive: "app".into(),
-            registered: registered.into(),
+            registered: registered.split_terminator(", ").map(Into::into).collect(),
+            more: 0,
         };
         judged_with("app@10.0.0.1", &dns(&["10.0.0.2"]), "", Some(&why))
     };
