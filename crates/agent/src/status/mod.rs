@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
+use trunkline_discovery::platform::CookieSource;
 use trunkline_discovery::{Quota, Usage};
 use trunkline_proto::Reason;
 use trunkline_reconcile as engine;
@@ -245,13 +246,13 @@ impl From<&Reason> for ReasonStatus {
 
 impl ReasonStatus {
     /// Why the agent isn't attached to its node. The agent's cookie is from `cookie_source`.
-    pub(crate) fn of_local_node(reason: &Reason, cookie_source: &str) -> Self {
+    pub(crate) fn of_local_node(reason: &Reason, cookie_source: &CookieSource) -> Self {
         let mut shown = Self::from(reason);
         trunkline_cluster::own_name::cure_for_local_node(reason).clone_into(&mut shown.cure);
         if *reason == Reason::CookieMismatch {
             "the node refuses the agent's cookie".clone_into(&mut shown.text);
             shown.cure = format!("put the node's cookie into {cookie_source}");
-            if cookie_source == "RELEASE_COOKIE" {
+            if cookie_source.is_release_variable() {
                 shown.cure += "; without -setcookie, a node has the one in ~/.erlang.cookie";
             }
         }

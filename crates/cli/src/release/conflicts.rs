@@ -104,10 +104,7 @@ pub(crate) fn warn_of_env_sh(launch: Launch<'_>, cookie: &FoundCookie, env: &Env
     }
 
     // A cookie of the environment was there before `exec`, and `env.sh` may keep it.
-    let is_known = matches!(
-        cookie.source,
-        CookieSource::Environment | CookieSource::Command(_)
-    );
+    let is_known = cookie.source == CookieSource::Environment || cookie.source.is_set_by_node();
     if script.sets("RELEASE_COOKIE") && !is_known {
         tracing::warn!(
             "the release sets RELEASE_COOKIE itself, so the agent may use another one · {path} · set it \

@@ -5,16 +5,15 @@ use std::fs;
 
 use trunkline_agent::erl_flags::ErlFlags;
 use trunkline_agent::identity::release::Launch;
-use trunkline_discovery::platform::{CookieSource, Env, FoundCookie};
+use trunkline_discovery::platform::{Env, FoundCookie};
 
 /// Warns when `vm.args` has another cookie than `RELEASE_COOKIE`, as the file that
 /// `rebar3 new release` writes does.
 pub(crate) fn warn_of_unused_cookie(cookie: &FoundCookie, env: &Env) {
     let is_other = |given: &[u8]| given != cookie.secret_cookie.expose();
     let given = env.get("RELEASE_COOKIE");
-    if let CookieSource::Command(place) = &cookie.source
-        && given.is_some_and(|given| is_other(given.as_encoded_bytes()))
-    {
+    let place = &cookie.source;
+    if place.is_set_by_node() && given.is_some_and(|given| is_other(given.as_encoded_bytes())) {
         tracing::warn!(
             "the release has a cookie of its own and ignores RELEASE_COOKIE · {place} · write \
              -setcookie ${{RELEASE_COOKIE}} into config/vm.args.src"

@@ -316,7 +316,7 @@ async fn find_cookie(
     }
 
     // The agent has logged these lines itself.
-    if !matches!(found.source, CookieSource::Agent(_)) {
+    if !matches!(found.source, CookieSource::Agent { .. }) {
         let source = &found.source;
         let note = cookie::build_note(cookie::is_of_build(&found, cx.env.path("RELEASE_ROOT")));
         tracing::info!("the cookie is the one in {source}{note}");
