@@ -23,7 +23,7 @@ pub(super) const AFTER_SILENCE: Duration = Duration::from_secs(60);
 pub(super) const AT_ONCE: usize = 8;
 
 /// A text names at most this many nodes in a row.
-const NAMED: usize = 5;
+pub const NAMED: usize = 5;
 
 #[derive(Clone, Debug)]
 pub(super) enum Answer<T> {

@@ -19,7 +19,7 @@ pub(crate) const GUARD: &str =
     "echo 'trunkline: nothing is started, because trunkline env failed' >&2; exit 1\n";
 
 /// A line names at most this many nodes, pairs or addresses.
-const LISTED: usize = 10;
+pub(crate) const LISTED: usize = 10;
 
 // The flag of every verb that prints data.
 #[derive(clap::Args, Debug, Clone, Copy)]

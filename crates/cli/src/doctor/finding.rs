@@ -15,6 +15,9 @@ pub(crate) struct Finding {
     pub(super) code: Option<&'static str>,
     pub(crate) text: String,
     pub(crate) cure: Option<String>,
+    /// The nodes that the text names, if an agent may have an alarm for the same fault.
+    #[serde(skip)]
+    pub(super) nodes: Vec<String>,
     /// The reason, if a dial has failed.
     #[serde(skip)]
     pub(super) reason: Option<Reason>,
@@ -53,6 +56,7 @@ impl Check {
             code: None,
             text: text.to_string(),
             cure: None,
+            nodes: Vec::new(),
             reason: None,
             addresses: Vec::new(),
             is_host_silent: false,
@@ -110,6 +114,13 @@ impl Finding {
             Status::Failed => '✗',
         };
         format!("{mark} {:9}", self.check.0)
+    }
+
+    /// Notes nodes that its text names.
+    pub(super) fn naming(mut self, nodes: impl IntoIterator<Item = impl Display>) -> Self {
+        self.nodes
+            .extend(nodes.into_iter().map(|it| it.to_string()));
+        self
     }
 
     /// Notes the failed dial that it reports.

@@ -168,7 +168,7 @@ impl Known {
             let lasts = seen.last - seen.first >= patience(seen.why);
             lasts.then_some((seen.why, [own, (node, &seen.database)]))
         });
-        let (text, cure) = describe(&Vec::from_iter(pairs))?;
+        let (text, cure, _) = describe(&Vec::from_iter(pairs))?;
         Some(ActiveAlarm {
             text,
             cure,

@@ -14,7 +14,7 @@ use trunkline_node::RpcError;
 use trunkline_proto::NodeName;
 
 pub(super) use self::alarm::watch;
-use super::questions::some_of;
+use super::questions::{NAMED, some_of};
 
 /// The keys of `mnesia_gvar` behind `is_running`, `running_db_nodes` and `db_nodes`. Each clause is
 /// one lookup.
@@ -103,13 +103,21 @@ pub fn apart((a, of_a): Side<'_>, (b, of_b): Side<'_>) -> Option<Apart> {
     })
 }
 
-/// The text and the fix for pairs that are [`apart`]. A split takes precedence. `None` without a
-/// pair.
-pub fn describe(pairs: &[(Apart, [Side<'_>; 2])]) -> Option<(String, String)> {
+/// The text and the fix for pairs that are [`apart`], and the nodes that the text names. A split
+/// takes precedence. `None` without a pair.
+pub fn describe<'a>(
+    pairs: &[(Apart, [Side<'a>; 2])],
+) -> Option<(String, String, Vec<&'a NodeName>)> {
     let (worst, [(first, _), _]) = pairs.iter().min_by_key(|(why, _)| *why)?;
     let pairs = pairs.iter().filter(|(why, _)| why == worst);
     if *worst == Apart::NotJoined {
         let outside: BTreeSet<_> = pairs.map(|(_, [_, (node, _)])| *node).collect();
+        let named = outside
+            .iter()
+            .copied()
+            .take(NAMED)
+            .chain([*first])
+            .collect();
         let outside = some_of(outside);
         return Some((
             format!(
@@ -119,12 +127,17 @@ pub fn describe(pairs: &[(Apart, [Side<'_>; 2])]) -> Option<(String, String)> {
                 "call mnesia:change_config(extra_db_nodes, ['{first}']) there; if the schemas can't be merged, stop Mnesia \
                  there, delete its schema and try again"
             ),
+            named,
         ));
     }
 
     let sides = pairs.flat_map(|(_, pair)| pair).map(|(_, it)| &it.running);
     let sides: BTreeSet<_> = sides.collect();
     let shown = sides.iter().take(MAX_SIDES);
+    let named = shown
+        .clone()
+        .flat_map(|side| side.iter().take(NAMED))
+        .collect();
     let mut shown: Vec<_> = shown.map(|side| format!("[{}]", some_of(*side))).collect();
     if sides.len() > MAX_SIDES {
         shown.push(format!("{} more", sides.len() - MAX_SIDES));
@@ -139,6 +152,7 @@ pub fn describe(pairs: &[(Apart, [Side<'_>; 2])]) -> Option<(String, String)> {
          stop Mnesia, then start it on each, which drops their writes since the split; when the tables are loaded, call \
          mnesia:set_master_nodes([])"
             .to_owned(),
+        named,
     ))
 }
 
@@ -199,9 +213,11 @@ mod tests {
             (Apart::Split, [(&a, &alone), (&b, &pair)]),
             (Apart::Split, [(&c, &pair), (&a, &alone)]),
         ];
-        let (text, _) = describe(&pairs).unwrap();
+        let (text, _, named) = describe(&pairs).unwrap();
+        assert_eq!(named, [&a, &b, &c]);
         assert!(text.contains(" into [a@h] and [b@h, c@h]: "), "{text}");
-        let (text, cure) = describe(&pairs[..1]).unwrap();
+        let (text, cure, named) = describe(&pairs[..1]).unwrap();
+        assert_eq!(named, [&d, &a]);
         assert!(text.starts_with("Mnesia on d@h runs with a schema of its own"));
         assert!(cure.contains("(extra_db_nodes, ['a@h'])"), "{cure}");
     }

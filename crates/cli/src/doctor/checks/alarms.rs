@@ -59,6 +59,7 @@ fn judge(node: &NodeName, health: &Health, report: &Report) -> Vec<Finding> {
                 format!("the agent of {node}: {}", alarm.text),
                 &alarm.cure,
             );
+            let finding = finding.naming([node]).naming(&alarm.peer);
             findings.push(finding.warning_if(matches!(code, CERTIFICATE_EXPIRES | PROBES_REFUSED)));
         }
     }
@@ -76,10 +77,8 @@ fn is_reported(
     let about = alarm.peer.as_deref().unwrap_or(own.as_str());
     report.findings.iter().any(|(subject, findings)| {
         findings.iter().any(|finding| {
-            let words = finding.text.split([' ', ',', ';', '[', ']']);
-            let names = |node: &str| {
-                subject.as_str() == node || words.clone().any(|it| it.trim_end_matches(':') == node)
-            };
+            let names =
+                |node: &str| subject.as_str() == node || finding.nodes.iter().any(|it| it == node);
             let is_same = |(check, code): &(&str, &str)| {
                 finding.check.0.starts_with(check)
                     && finding.code.is_some_and(|it| it.starts_with(code))
@@ -98,12 +97,15 @@ fn is_reported(
 mod tests {
     use super::*;
 
+    /// A finding's check, its code, and the nodes that it names.
+    type Found = (&'static str, &'static str, &'static [&'static str]);
+
     /// The status of the alarm of `a@h` beside this finding, if it is reported.
-    fn beside(found: (&'static str, &'static str, &str), code: &str, peer: &str) -> Option<Status> {
+    fn beside(found: Found, code: &str, peer: &str) -> Option<Status> {
         let mut report = Report::default();
         report.add(
             Subject::Cluster,
-            [Check(found.0).fail(found.1, found.2, "")],
+            [Check(found.0).fail(found.1, "", "").naming(found.2)],
         );
         let alarm = ActiveAlarm {
             code: code.to_owned(),
@@ -120,13 +122,13 @@ mod tests {
 
     #[test]
     fn alarm_is_left_out_only_if_a_check_has_found_the_same_fault() {
-        let full = |text| ("links", "link_saturated", text);
+        let full = |nodes| ("links", "link_saturated", nodes);
         let saturated = |found| beside(found, "link_saturated", "b@h1");
-        assert_eq!(saturated(full("a@h → b@h1 is saturated")), None);
-        for other in ["a@h → b@h10 is saturated", "c@h → b@h1 is saturated"] {
+        assert_eq!(saturated(full(&["a@h", "b@h1"][..])), None);
+        for other in [&["a@h", "b@h10"], &["c@h", "b@h1"]] {
             assert_eq!(saturated(full(other)), Some(Status::Failed));
         }
-        let frozen = ("members", "no_answer", "no answer from b@h1: frozen");
+        let frozen: Found = ("members", "no_answer", &["b@h1"]);
         assert_eq!(beside(frozen, "link_stalled", "b@h1"), None);
         assert_eq!(beside(frozen, "node_silent", ""), Some(Status::Failed));
         assert_eq!(beside(frozen, "of_a_later_agent", ""), Some(Status::Failed));

@@ -4,12 +4,13 @@
 use std::time::SystemTime;
 
 use futures_util::FutureExt as _;
+use trunkline_agent::health::NAMED;
 use trunkline_agent::health::certificates::{expiring, read};
 use trunkline_agent::health::code::CERTIFICATE_EXPIRES;
 use trunkline_cluster::eval::Program;
 use trunkline_node::Tls;
 
-use crate::console::output::{counted, list};
+use crate::console::output::{LISTED, counted, list};
 use crate::doctor::cluster::Cluster;
 use crate::doctor::each_member::ask_each;
 use crate::doctor::examination::Examination;
@@ -36,12 +37,19 @@ pub(super) async fn check(exam: &Examination) -> Vec<Finding> {
     let mut findings = Vec::new();
     for one in found.iter().take(LINES) {
         let finding = TLS.fail(CERTIFICATE_EXPIRES, &one.text, one.cure);
+        let finding = finding.naming(one.nodes.iter().take(NAMED));
         findings.push(finding.warning_if(!(one.has_ended && is_verified)));
     }
     if let Some(more @ [next, ..]) = found.get(LINES..) {
-        let nodes = list(more.iter().flat_map(|one| &one.nodes));
-        let text = format!("certificates of {nodes} expire within 14 days, too");
-        findings.push(TLS.warn(CERTIFICATE_EXPIRES, text, next.cure));
+        let nodes = more.iter().flat_map(|one| &one.nodes);
+        let text = format!(
+            "certificates of {} expire within 14 days, too",
+            list(nodes.clone())
+        );
+        findings.push(
+            TLS.warn(CERTIFICATE_EXPIRES, text, next.cure)
+                .naming(nodes.take(LISTED)),
+        );
     }
     if let (true, Some(first)) = (
         found.is_empty(),

@@ -6,7 +6,7 @@ use trunkline_agent::health::code::{LINK_SATURATED, LINK_STALLED};
 use trunkline_agent::health::figures::bytes;
 use trunkline_etf::Term;
 
-use crate::console::output::{counted, list};
+use crate::console::output::{LISTED, counted, list};
 use crate::doctor::examination::Examination;
 use crate::doctor::finding::{Check, Finding};
 use crate::doctor::links::Survey;
@@ -32,7 +32,8 @@ fn judge(survey: &Survey, processes: &Processes) -> Vec<Finding> {
     let mut findings = Vec::new();
     for ((code, cure), faults) in by_cause {
         let text = list(faults.iter().map(|fault| describe(fault))) + &shared_end(&faults);
-        findings.push(LINKS.fail(code, text, cure));
+        let ends = faults.iter().take(LISTED).flat_map(|it| [&it.from, &it.to]);
+        findings.push(LINKS.fail(code, text, cure).naming(ends));
     }
     findings.extend(survey.senders.iter().map(|it| of_senders(it, processes)));
 

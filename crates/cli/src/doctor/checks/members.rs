@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::console::output::list;
+use crate::console::output::{LISTED, list};
 use crate::doctor::cluster::Cluster;
 use crate::doctor::examination::Examination;
 use crate::doctor::finding::{Check, Finding};
@@ -55,7 +55,7 @@ fn judge(cluster: &Cluster, survey: &Survey) -> Vec<Finding> {
     }
 
     for (silence, nodes) in silent {
-        findings.push(of_silence(silence, &list(nodes)));
+        findings.push(of_silence(silence, &list(&nodes)).naming(nodes.iter().take(LISTED)));
     }
     findings.extend(super::overload::check(cluster));
 

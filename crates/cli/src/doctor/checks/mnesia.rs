@@ -9,7 +9,7 @@ use trunkline_agent::health::mnesia::{Apart, Database, Side, apart, describe, re
 use trunkline_node::RpcError;
 use trunkline_proto::NodeName;
 
-use crate::console::output::list;
+use crate::console::output::{LISTED, list};
 use crate::doctor::cluster::{Cluster, SECOND_LOOK};
 use crate::doctor::each_member::ask_each;
 use crate::doctor::examination::Examination;
@@ -40,11 +40,11 @@ pub(super) async fn check(exam: &Examination) -> Vec<Finding> {
     let before: Vec<_> = before.iter().map(names).collect();
     let mut lasting = pairs(cluster, &second);
     lasting.retain(|pair| before.contains(&names(pair)));
-    let Some((text, cure)) = describe(&lasting) else {
+    let Some((text, cure, named)) = describe(&lasting) else {
         return without_partition(cluster, &second);
     };
     let may_be_starting = lasting.iter().all(|(why, _)| *why == Apart::NotJoined);
-    let finding = MNESIA.fail(MNESIA_PARTITIONED, text, cure);
+    let finding = MNESIA.fail(MNESIA_PARTITIONED, text, cure).naming(named);
     vec![finding.warning_if(may_be_starting)]
 }
 
@@ -118,15 +118,21 @@ fn separate(databases: &Databases) -> Option<Finding> {
 
     groups.sort();
     let shown = list(groups.iter().map(|group| format!("[{}]", list(group))));
+    let named = groups
+        .iter()
+        .take(LISTED)
+        .flat_map(|it| it.iter().take(LISTED));
     (groups.len() > 1).then(|| {
-        MNESIA.warn(
-            "mnesia_separate",
-            format!(
-                "runs as {} separate databases, which share no table: {shown}",
-                groups.len()
-            ),
-            "if they should be one, let each node wait for its peers at the boot, and call \
+        MNESIA
+            .warn(
+                "mnesia_separate",
+                format!(
+                    "runs as {} separate databases, which share no table: {shown}",
+                    groups.len()
+                ),
+                "if they should be one, let each node wait for its peers at the boot, and call \
              mnesia:change_config(extra_db_nodes, nodes()) before it creates a table",
-        )
+            )
+            .naming(named)
     })
 }

@@ -61,7 +61,10 @@ pub(super) async fn duplicates(exam: &Examination) -> Vec<Finding> {
     }
     let checks = seen.iter().map(async |(node, addresses)| {
         let places = duplicates::find(&probing, node, addresses).await?;
-        Some(NAME.fail_for(&Reason::duplicate_name(node, places)))
+        Some(
+            NAME.fail_for(&Reason::duplicate_name(node, places))
+                .naming([node]),
+        )
     });
     let findings: Vec<_> = stream::iter(checks).buffered(AT_ONCE).collect().await;
     findings.into_iter().flatten().collect()

@@ -16,7 +16,7 @@ pub(super) fn check(cluster: &Cluster) -> impl Iterator<Item = Finding> {
         };
         let text = format!("{node} is overloaded: it has {}{effect}", load.overload);
         let cure = "find the busy processes with trunkline top, and look at its host's processor and CPU limit";
-        let finding = MEMBERS.fail("overloaded", text, cure);
+        let finding = MEMBERS.fail("overloaded", text, cure).naming([node]);
         Some(finding.warning_if(effect.is_empty()))
     })
 }
