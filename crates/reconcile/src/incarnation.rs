@@ -6,7 +6,7 @@
 
 use trunkline_proto::{Creation, NodeName, Reason};
 
-use crate::advice::notes;
+use crate::note::Note;
 use crate::timer::Timer;
 use crate::{Action, Engine, OnRemoved};
 
@@ -148,6 +148,6 @@ impl Engine {
         let Some(source) = self.peers.get(name).and_then(source).cloned() else {
             return;
         };
-        self.note_later(name, source, notes::replaced(name, known));
+        self.note_later(name, source, Note::replaced(name, known));
     }
 }

@@ -8,7 +8,7 @@ use tokio::sync::mpsc::{Receiver, channel};
 use tokio::sync::watch;
 use tokio::time::timeout;
 use trunkline_discovery::config::BuildCx;
-use trunkline_discovery::{Report, strategies};
+use trunkline_discovery::{Report, Role, strategies};
 use trunkline_interop::netns::Lab;
 use trunkline_interop::podman::Podman;
 use trunkline_interop::{wait, workspace};
@@ -83,7 +83,7 @@ async fn containers_that_start_pause_and_stop_are_seen_by_their_events() {
     let (_me, me) = watch::channel(one.parse().ok());
     let sources = topology.expect("the options are good").sources.into_iter();
     let running: Vec<_> = sources
-        .map(|it| it.start(sender.clone(), me.clone()))
+        .map(|it| it.start(sender.clone(), me.clone(), Role::Look))
         .collect();
     until_lists(&mut reports, &[&one]).await;
 

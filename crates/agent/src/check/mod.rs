@@ -10,7 +10,7 @@ use std::path::Path;
 use toml::{Table, Value};
 use trunkline_discovery::Env;
 use trunkline_discovery::config::references::is_unresolved;
-use trunkline_discovery::config::{ConfigError as OptionError, Field, wording};
+use trunkline_discovery::config::{ConfigError as OptionError, Field};
 use trunkline_discovery::strategies::{self, COMMON, Topology};
 
 use self::suspicious::suspicious;
@@ -50,6 +50,8 @@ pub struct Finding {
     pub section: Option<String>,
     /// The key in it.
     pub key: Option<String>,
+    /// The value of that key, if `what` quotes it.
+    pub value: Option<String>,
 }
 
 impl fmt::Display for Finding {
@@ -173,6 +175,7 @@ fn parse(path: &Path, text: &str) -> Result<Document, Vec<Finding>> {
             line: Some(mistake.line),
             section: None,
             key: None,
+            value: None,
         });
         let mistakes: Vec<_> = mistakes.collect();
         if mistakes.is_empty() {
@@ -300,7 +303,7 @@ impl<'a> Checker<'a> {
         let mut repaired = self.repaired.iter().filter(here);
         let mut replaced = self.placeholders.iter().filter(here);
         // A rule between two options may name the other one only in its fix.
-        let fix = Some(error.cure()).filter(|cure| !wording::lists_values(cure));
+        let fix = Some(error.cure()).filter(|_| !error.lists_values());
         let in_fix = |key: &str| fix.is_some_and(|fix| fix.split(ends_word).any(|it| it == key));
         let mut unknown = self.unknown.iter().filter(here);
         repaired.any(|(_, key)| needed.contains(key.as_str()))
@@ -368,7 +371,7 @@ fn replacement(error: &OptionError, key: &str, table: &Table) -> Option<Value> {
         return None;
     }
     let field = fields(&error.place, table).find(|field| field.name == key)?;
-    let takes_variable = wording::takes_env(field) && !is_unresolved(error);
+    let takes_variable = field.takes_env && !is_unresolved(error);
     if takes_variable && (error.is_elsewhere() || field.secret) {
         return Some(Value::Table(Table::from_iter([(
             "env".to_owned(),
@@ -458,6 +461,7 @@ impl Finding {
             line: document.and_then(|d| d.line(&error.place, key)),
             section: Some(error.place.clone()),
             key: error.key.clone(),
+            value: error.value().map(str::to_owned),
         }
     }
 
@@ -470,6 +474,7 @@ impl Finding {
             line: None,
             section: None,
             key: None,
+            value: None,
         }
     }
 }

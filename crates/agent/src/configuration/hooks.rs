@@ -23,6 +23,7 @@ pub(super) const FIELDS: &[Field] = &[
     .example("'logger -t trunkline -- \"$TRUNKLINE_TEXT\"'"),
     Field::new("webhook", URL, "gets the same JSON in a POST request")
         .secret()
+        .takes_env()
         .example("{ env = \"TRUNKLINE_WEBHOOK\" }"),
     Field::new(
         "events",

@@ -131,7 +131,7 @@ pub async fn find(asker: Asker<'_>, options: &NameOptions, env: &Env) -> Result<
             }
             Source::Derived if is_undecided(asker, options, env) => None,
             Source::Derived => {
-                let named = platform::name_preferring(env, &derived, family(asker, env)).await;
+                let named = platform::name(env, &derived, family(asker, env)).await;
                 named.map_err(|error| why = error).ok().map(Into::into)
             }
             Source::FirstInEpmd(config) if in_epmd.is_err() && config.connects_this_host() => {

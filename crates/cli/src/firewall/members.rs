@@ -9,7 +9,6 @@ use trunkline_agent::AgentConfig;
 use trunkline_agent::identity::{Identity, build_cx};
 use trunkline_agent::look::look;
 use trunkline_discovery::Env;
-use trunkline_discovery::config::wording;
 use trunkline_discovery::dns::Resolver;
 
 use super::Request;
@@ -103,7 +102,7 @@ pub(super) async fn find(
             ));
         }
         // A variable that only the agent has can switch a topology off.
-        if let Some(why) = look.off.as_ref().filter(|why| *why != wording::DISABLED) {
+        if let Some(why) = look.off.as_ref().filter(|_| look.enabled) {
             return Err(incomplete(
                 &format!("a topology is off here: {why}"),
                 &look.topology,

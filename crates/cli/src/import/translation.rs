@@ -97,10 +97,8 @@ pub(super) fn field(row: &Strategy, key: &str) -> Option<&'static Field> {
 
 /// Why `row` lacks the option `key` of the original, if that is known.
 pub(super) fn why_missing(row: &Strategy, key: &str) -> Option<&'static str> {
-    let retired = row.retired.iter().find(|(name, _)| *name == key);
-    retired
-        .map(|(_, why)| *why)
-        .or_else(|| postgrex::advice(key))
+    let retired = row.retired.iter().find(|it| it.key == key);
+    retired.map(|it| it.why).or_else(|| postgrex::advice(key))
 }
 
 /// Whether `value` only repeats the default. Beside Postgres's `url` it replaces a part of that.

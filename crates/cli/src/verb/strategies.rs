@@ -55,7 +55,10 @@ fn one(row: &Strategy, flag: JsonFlag) -> Result<(), Failure> {
             retired: row
                 .retired
                 .iter()
-                .map(|(name, why)| Retired { name, why })
+                .map(|it| Retired {
+                    name: it.key,
+                    why: it.why,
+                })
                 .collect(),
             example: row.example.trim_end(),
         });
@@ -73,7 +76,8 @@ fn one(row: &Strategy, flag: JsonFlag) -> Result<(), Failure> {
         text.push('\n');
         describe(&mut text, field);
     }
-    for (name, why) in row.retired {
+    for retired in row.retired {
+        let (name, why) = (retired.key, retired.why);
         line(&mut text, format_args!("\n{name}  not supported: {why}"));
     }
 

@@ -60,6 +60,7 @@ impl Stage {
             sources: vec![BuiltSource::new("web/script", source)],
             health_check,
             off: None,
+            enabled: true,
         };
         let member = Pretender::new(events.clone());
         let config = ClusterConfig {
@@ -106,6 +107,7 @@ pub(crate) fn topology(name: &str) -> (Topology, mpsc::Sender<Said>) {
         sources: vec![BuiltSource::new(format!("{name}/script"), source)],
         health_check: None,
         off: None,
+        enabled: true,
     };
     (topology, answers)
 }

@@ -91,6 +91,7 @@ impl Site {
             )],
             health_check: None,
             off: None,
+            enabled: true,
         };
         let member = Pretender {
             board: Board::default(),

@@ -7,7 +7,6 @@ mod read;
 pub mod references;
 mod renewable;
 mod secret;
-pub mod wording;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,7 +17,7 @@ pub(crate) use address::without_secrets;
 pub use duration::Millis;
 pub use nearest::nearest;
 pub(crate) use read::show;
-pub use read::{Field, check_keys, read};
+pub use read::{Field, Form, check_keys, read};
 pub(crate) use renewable::Renewable;
 pub(crate) use secret::short_text;
 pub use secret::{ALLOWED as SECRET, Secret, SecretText};
@@ -74,8 +73,10 @@ pub struct ConfigError {
     pub place: String,
     /// The key that has the mistake, if it is one key.
     pub key: Option<String>,
-    what: String,
+    what: Box<str>,
     cure: String,
+    value: Option<Box<str>>,
+    lists_values: bool,
     elsewhere: bool,
     unresolved: bool,
     cause: Option<Box<Self>>,
@@ -92,8 +93,10 @@ impl ConfigError {
         Self {
             place: place.into(),
             key: key.map(Into::into),
-            what: what.into(),
+            what: what.into().into(),
             cure: cure.into(),
+            value: None,
+            lists_values: false,
             elsewhere: false,
             unresolved: false,
             cause: None,
@@ -108,6 +111,13 @@ impl ConfigError {
         self
     }
 
+    /// Marks an error that quotes this value of its key.
+    #[must_use]
+    pub(crate) fn quoting(mut self, value: &str) -> Self {
+        self.value = Some(value.into());
+        self
+    }
+
     /// Marks an error that repeats that of one of several `sources`.
     #[must_use]
     pub(crate) fn because_of(mut self, cause: Self) -> Self {
@@ -119,7 +129,7 @@ impl ConfigError {
     /// The same error with both clauses passed through `reword`.
     #[must_use]
     pub fn reworded(mut self, reword: impl Fn(&str) -> String) -> Self {
-        self.what = reword(&self.what);
+        self.what = reword(&self.what).into();
         self.cure = reword(&self.cure);
         self
     }
@@ -143,6 +153,16 @@ impl ConfigError {
     /// What to do about it, as one clause.
     pub fn cure(&self) -> &str {
         &self.cure
+    }
+
+    /// The value of the key, if [`what`](Self::what) quotes it.
+    pub fn value(&self) -> Option<&str> {
+        self.value.as_deref()
+    }
+
+    /// Whether the [`cure`](Self::cure) only lists the values that the key takes.
+    pub fn lists_values(&self) -> bool {
+        self.lists_values
     }
 
     /// An unknown key. The error names the most similar one of `known`, if there is one.
@@ -178,12 +198,21 @@ impl ConfigError {
     /// A value that is not allowed. `value` is the user's text, or `(hidden)`.
     pub fn bad_value(place: impl Into<String>, key: &str, value: &str, allowed: &str) -> Self {
         let value = without_secrets(value);
-        Self::new(
-            place,
-            Some(key),
-            wording::not_allowed(key, &value),
-            wording::expected(allowed),
-        )
+        let what = format!("{key} = {value} is not allowed");
+        Self::expected(place, key, what, allowed).quoting(&value)
+    }
+
+    /// An error whose fix only lists the `allowed` values.
+    pub(crate) fn expected(
+        place: impl Into<String>,
+        key: &str,
+        what: String,
+        allowed: &str,
+    ) -> Self {
+        Self {
+            lists_values: true,
+            ..Self::new(place, Some(key), what, format!("expected {allowed}"))
+        }
     }
 
     /// A required key is missing.

@@ -22,6 +22,23 @@ pub struct Field {
     pub required: bool,
     /// Whether its value is never shown.
     pub secret: bool,
+    /// What it takes, where its example doesn't show that.
+    pub form: Form,
+    /// Whether its own parser takes a table with the key `env`, as that of a secret does.
+    pub takes_env: bool,
+}
+
+/// What an option takes, for the code that converts values.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Form {
+    /// A value like its example.
+    Plain,
+    /// A duration, or a number of milliseconds.
+    Duration,
+    /// A string, or a list of strings.
+    TextOrList,
+    /// A table with keys of the user's choice.
+    Table,
 }
 
 impl Field {
@@ -35,6 +52,8 @@ impl Field {
             example: None,
             required: false,
             secret: false,
+            form: Form::Plain,
+            takes_env: false,
         }
     }
 
@@ -64,6 +83,18 @@ impl Field {
     /// Hides its value.
     pub const fn secret(mut self) -> Self {
         self.secret = true;
+        self
+    }
+
+    /// Sets what it takes.
+    pub const fn form(mut self, form: Form) -> Self {
+        self.form = form;
+        self
+    }
+
+    /// Says that its own parser takes `{ env = "NAME" }`.
+    pub const fn takes_env(mut self) -> Self {
+        self.takes_env = true;
         self
     }
 

@@ -10,7 +10,7 @@ use trunkline_proto::algorithms::unsupported;
 
 use super::Proxy;
 use crate::DiscoverError;
-use crate::error::{CLIENT_CERTIFICATE, DnsFailure, NO_HANDSHAKE, REFUSED, RESET, SIGNED_WITH};
+use crate::error::{Cause, DnsFailure};
 
 /// Finds the cause of `error`, which reqwest hides in a chain of sources.
 pub(super) fn classify(error: &reqwest::Error, from: &str, timeout: Duration) -> DiscoverError {
@@ -22,10 +22,12 @@ pub(super) fn classify(error: &reqwest::Error, from: &str, timeout: Duration) ->
         };
     }
 
-    if let Some(tls) = find_tls(error) {
+    let cause = cause(error);
+    if let Some(why) = find_tls(error) {
         return DiscoverError::Tls {
             to: from(),
-            why: tls,
+            why,
+            cause,
         };
     }
 
@@ -48,13 +50,18 @@ pub(super) fn classify(error: &reqwest::Error, from: &str, timeout: Duration) ->
 
     if error.is_connect() {
         let why = find::<io::Error>(error).map_or_else(|| root(error), io_text);
-        return DiscoverError::Connect { to: from(), why };
+        return DiscoverError::Connect {
+            to: from(),
+            why,
+            cause,
+        };
     }
 
     DiscoverError::BadBody {
         from: from(),
         why: root(error),
     }
+    .transient_if(cause == Cause::Transient)
 }
 
 /// The same for a request through `proxy`.
@@ -64,7 +71,9 @@ pub(super) fn through(
     from: &str,
     timeout: Duration,
 ) -> DiscoverError {
-    let why = match classify(error, from, timeout) {
+    let error = classify(error, from, timeout);
+    let is_transient = error.is_transient();
+    let why = match error {
         DiscoverError::Dns { why, .. } => format!("the proxy's name cannot be resolved: {why}"),
         // hyper-util doesn't export the type of these errors.
         DiscoverError::Connect { why, .. } if why.ends_with("proxy authorization required") => {
@@ -80,6 +89,7 @@ pub(super) fn through(
         what: format!("cannot connect to {from}: {why}"),
         cure: proxy.cure(),
     }
+    .transient_if(is_transient)
 }
 
 /// The whole chain on one line, for errors of no known kind.
@@ -91,18 +101,34 @@ pub(crate) fn chain(error: &(dyn Error + 'static)) -> String {
         next = cause.source();
     }
     match rustls_error(error) {
-        Some(tls) => text.replace(&tls.to_string(), &tls_text(tls)),
+        Some(tls) => text.replace(&tls.to_string(), &explain_tls(tls).0),
         None => text,
+    }
+}
+
+/// The cause in the chain of `error`.
+pub(crate) fn cause(error: &(dyn Error + 'static)) -> Cause {
+    if let Some(tls) = rustls_error(error) {
+        return explain_tls(tls).1;
+    }
+    let Some(io) = find::<io::Error>(error) else {
+        return Cause::Other;
+    };
+    match (io.kind(), io.get_ref()) {
+        (io::ErrorKind::ConnectionRefused | io::ErrorKind::ConnectionReset, _) => Cause::Transient,
+        // An error in the TLS handshake is inside another one, whose `source` skips it.
+        (_, Some(wrapped)) => cause(wrapped),
+        (_, None) => Cause::Other,
     }
 }
 
 /// The error without numbers.
 pub(crate) fn io_text(error: &io::Error) -> String {
     match error.kind() {
-        io::ErrorKind::ConnectionRefused => REFUSED.into(),
+        io::ErrorKind::ConnectionRefused => "connection refused".into(),
         io::ErrorKind::HostUnreachable => "no route to the host".into(),
         io::ErrorKind::NetworkUnreachable => "the network is unreachable".into(),
-        io::ErrorKind::ConnectionReset => RESET.into(),
+        io::ErrorKind::ConnectionReset => "the connection was reset".into(),
         io::ErrorKind::TimedOut => "no answer".into(),
         io::ErrorKind::NotFound => "there is no such socket".into(),
         io::ErrorKind::PermissionDenied => "permission denied".into(),
@@ -123,7 +149,7 @@ fn find<'a, T: Error + 'static>(error: &'a (dyn Error + 'static)) -> Option<&'a 
 
 /// What went wrong in TLS, if that is the cause.
 fn find_tls(error: &(dyn Error + 'static)) -> Option<String> {
-    rustls_error(error).map(tls_text)
+    rustls_error(error).map(|tls| explain_tls(tls).0)
 }
 
 /// rustls' errors are inside `io::Error`s, whose `source` skips them.
@@ -139,11 +165,14 @@ fn rustls_error<'a>(error: &'a (dyn Error + 'static)) -> Option<&'a rustls::Erro
 }
 
 /// Removes the times that rustls adds, so that the same fault always has the same text.
-fn tls_text(error: &rustls::Error) -> String {
+fn explain_tls(error: &rustls::Error) -> (String, Cause) {
     let reason = match error {
         rustls::Error::InvalidCertificate(reason) => reason,
         rustls::Error::AlertReceived(AlertDescription::CertificateRequired) => {
-            return format!("it demands a {CLIENT_CERTIFICATE}");
+            return (
+                "it demands a client certificate".into(),
+                Cause::ClientCertificate,
+            );
         }
         rustls::Error::AlertReceived(
             alert @ (AlertDescription::BadCertificate
@@ -151,15 +180,25 @@ fn tls_text(error: &rustls::Error) -> String {
             | AlertDescription::CertificateExpired
             | AlertDescription::CertificateUnknown
             | AlertDescription::UnsupportedCertificate),
-        ) => return format!("it has got no {CLIENT_CERTIFICATE} that it accepts ({alert:?})"),
+        ) => {
+            let text = format!("it has got no client certificate that it accepts ({alert:?})");
+            return (text, Cause::ClientCertificate);
+        }
         // The server doesn't say why, and shows no certificate.
         rustls::Error::AlertReceived(AlertDescription::HandshakeFailure) => {
-            return NO_HANDSHAKE.into();
+            let text = "it refuses the handshake (HandshakeFailure)";
+            return (text.into(), Cause::NoHandshake);
         }
-        _ => return error.to_string(),
+        _ => return (error.to_string(), Cause::Other),
     };
 
-    match reason {
+    let signed_with = |name| {
+        (
+            format!("its certificate is signed with {name}"),
+            Cause::Algorithm,
+        )
+    };
+    let text = match reason {
         CertificateError::UnknownIssuer => {
             "its certificate is signed by a CA that is not trusted".into()
         }
@@ -175,11 +214,11 @@ fn tls_text(error: &rustls::Error) -> String {
         CertificateError::UnsupportedSignatureAlgorithmContext {
             signature_algorithm_id: signature,
             ..
-        } => format!("{SIGNED_WITH} {}", unsupported(signature, None)),
+        } => return signed_with(unsupported(signature, None)),
         CertificateError::UnsupportedSignatureAlgorithmForPublicKeyContext {
             signature_algorithm_id: signature,
             public_key_algorithm_id: key,
-        } => format!("{SIGNED_WITH} {}", unsupported(signature, Some(key))),
+        } => return signed_with(unsupported(signature, Some(key))),
         // These are the errors of webpki for which rustls has no variant.
         CertificateError::Other(other) => match other.to_string().as_str() {
             "UnsupportedCertVersion" => {
@@ -189,7 +228,8 @@ fn tls_text(error: &rustls::Error) -> String {
             why => format!("its certificate is not accepted: {why}"),
         },
         _ => error.to_string(),
-    }
+    };
+    (text, Cause::Other)
 }
 
 fn root(error: &(dyn Error + 'static)) -> String {

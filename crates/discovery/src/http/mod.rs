@@ -24,7 +24,7 @@ use reqwest::header::{HeaderMap, HeaderValue};
 use reqwest::{Response, Url};
 use serde::de::DeserializeOwned;
 
-pub(crate) use errors::{chain, io_text};
+pub(crate) use errors::{cause, chain, io_text};
 pub use identity::Identity;
 pub use lines::{Lines, Opened};
 pub use page::same_origin;

@@ -4,7 +4,7 @@ use serde::Deserialize;
 use toml::Value;
 
 use super::options::{Declaration, takes};
-use crate::config::{ConfigError, SecretText, wording};
+use crate::config::{ConfigError, SecretText};
 use crate::env::Env;
 use crate::http::Proxy;
 
@@ -48,8 +48,7 @@ impl ProxyOption {
         };
         let proxy = Proxy::parse(text.expose(), "proxy").map_err(|why| {
             let what = format!("proxy can't be used: {why}");
-            let cure = wording::expected(PROXY.field.allowed);
-            ConfigError::new(path, Some("proxy"), what, cure)
+            ConfigError::expected(path, "proxy", what, PROXY.field.allowed)
         });
         proxy.map(Some)
     }

@@ -8,7 +8,7 @@ use trunkline_proto::FileLimit;
 
 use crate::DiscoverError;
 use crate::dns::Resolver;
-use crate::http::io_text;
+use crate::http::{cause, io_text};
 use crate::usage;
 
 /// Tries one address of the host after the other. `limit` holds for each of them.
@@ -38,6 +38,7 @@ pub(crate) async fn connect(
                 None => DiscoverError::Connect {
                     to: to.clone(),
                     why: io_text(&error),
+                    cause: cause(&error),
                 },
             },
             Err(_) => DiscoverError::Timeout {

@@ -60,6 +60,8 @@ pub enum PlatformError {
         url: String,
         /// What happened.
         detail: String,
+        /// Whether the failure often passes within seconds.
+        is_transient: bool,
     },
     /// The metadata service throttles its clients (429), or is being updated (410).
     #[error("the metadata service is busy: it answers {status}")]

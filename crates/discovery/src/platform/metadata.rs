@@ -64,6 +64,7 @@ impl Service {
         .map_err(|error| PlatformError::Metadata {
             url: text.to_owned(),
             detail: format!("cannot be asked: {error}"),
+            is_transient: false,
         })?;
         Ok(Self {
             client,
@@ -131,7 +132,11 @@ impl Service {
         let is_final = |sent: &Sent| sent.as_ref().is_ok_and(|it| !may_pass(it.status));
         match send_until(&self.client, request, is_final).await {
             Ok(reply) => self.said(path, &reply),
-            Err(error) => Err(self.failed(path, format!("cannot be asked: {error}"))),
+            Err(error) => Err(PlatformError::Metadata {
+                url: self.url(path).to_string(),
+                detail: format!("cannot be asked: {error}"),
+                is_transient: error.is_transient(),
+            }),
         }
     }
 
@@ -161,6 +166,7 @@ impl Service {
         PlatformError::Metadata {
             url: self.url(path).to_string(),
             detail,
+            is_transient: false,
         }
     }
 
@@ -193,6 +199,7 @@ impl Service {
                     return Err(PlatformError::Metadata {
                         url: self.base.to_string(),
                         detail: format!("did not answer in {} s", TOTAL_TIMEOUT.as_secs()),
+                        is_transient: false,
                     });
                 }
             }

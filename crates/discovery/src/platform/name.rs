@@ -128,18 +128,9 @@ impl fmt::Display for NameSource {
 /// source. Callers ask it themselves, because it is only valid for attaching to a running node.
 ///
 /// A Droplet that only the host shows is a guess. An address of this host that a topology lists
-/// replaces one that neither the host nor the list has.
-pub async fn name(env: &Env, options: &NameOptions) -> Result<Named, PlatformError> {
-    match name_preferring(env, options, Family::V4).await {
-        // Programs match on this variant to name the node themselves.
-        Err(error) if error.is_without_platform() => Err(PlatformError::NoPlatform),
-        named => named,
-    }
-}
-
-/// As [`name`], with an address of the `preferred` family where a topology lists both, and with the
-/// reason why a host of no platform has no name.
-pub async fn name_preferring(
+/// replaces one that neither the host nor the list has. Where a topology lists both families, the
+/// address is of the `preferred` one.
+pub async fn name(
     env: &Env,
     options: &NameOptions,
     preferred: Family,
@@ -278,7 +269,7 @@ mod tests {
         env.set("RELEASE_NODE", "c@h");
         let mut seen = Vec::new();
         for step in 0..4 {
-            let named = name(&env, &options).await.unwrap();
+            let named = name(&env, &options, Family::V4).await.unwrap();
             seen.push(format!("{} from {}", named.node, named.source));
             match step {
                 0 => options.flag = None,
@@ -301,10 +292,10 @@ mod tests {
     async fn nothing_to_go_by() {
         let options = NameOptions::default();
         assert_eq!(
-            name(&env(&[]), &options).await,
+            name(&env(&[]), &options, Family::V4).await,
             Err(PlatformError::NoPlatform)
         );
-        let bad = name(&env(&[("RELEASE_NODE", "a b")]), &options).await;
+        let bad = name(&env(&[("RELEASE_NODE", "a b")]), &options, Family::V4).await;
         assert!(matches!(
             bad,
             Err(PlatformError::BadName {
@@ -327,10 +318,8 @@ mod tests {
                 listed: listed.map(|node| node.parse().unwrap()).into(),
                 ..NameOptions::default()
             };
-            let detailed = name_preferring(&env(&[]), &options, Family::V4).await;
-            assert_eq!(detailed, Err(expected), "{listed:?}");
-            let public = name(&env(&[]), &options).await;
-            assert_eq!(public, Err(PlatformError::NoPlatform));
+            let named = name(&env(&[]), &options, Family::V4).await;
+            assert_eq!(named, Err(expected), "{listed:?}");
         }
     }
 
@@ -344,17 +333,17 @@ mod tests {
             host_basename: "app".parse().ok(),
             ..NameOptions::default()
         };
-        let named = name(&fly, &options).await.unwrap();
+        let named = name(&fly, &options, Family::V4).await.unwrap();
         assert_eq!(
             (named.node.as_str(), named.source),
             (own.as_str(), NameSource::Listed)
         );
         options.listed.clear();
-        let named = name(&fly, &options).await.unwrap();
+        let named = name(&fly, &options, Family::V4).await.unwrap();
         assert_eq!(named.source, NameSource::Platform(Platform::Fly));
         // There is no platform, but a topology sets the names of the nodes.
         options.hosts = vec!["localhost".to_owned()];
-        let named = name(&env(&[]), &options).await.unwrap();
+        let named = name(&env(&[]), &options, Family::V4).await.unwrap();
         assert_eq!(
             (named.node.alive(), named.source),
             ("app", NameSource::Host)

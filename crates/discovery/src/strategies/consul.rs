@@ -12,7 +12,7 @@ use toml::Table;
 use trunkline_proto::NodeName;
 use trunkline_reconcile::evidence::{Answer, Kind};
 
-use super::{Names, Place, Sources, Strategy};
+use super::{Names, Place, Retired, Sources, Strategy};
 use crate::DiscoverError;
 use crate::config::{BuildCx, ConfigError, Millis, Secret};
 use crate::env::Env;
@@ -33,13 +33,13 @@ pub(super) const STRATEGY: Strategy = Strategy {
     summary: "the healthy instances of a service in Consul",
     fields: Config::FIELDS,
     retired: &[
-        (
+        Retired::new(
             "list_using",
             "the healthy instances of service_name are listed",
         ),
-        ("dc", "the datacenter of the agent is listed"),
-        ("service", "write service_name"),
-        ("node_name_template", "the entries have whole names"),
+        Retired::new("dc", "the datacenter of the agent is listed"),
+        Retired::renamed("service", "write service_name"),
+        Retired::new("node_name_template", "the entries have whole names"),
     ],
     example: "service_name = \"my-app\"\n",
     build,
@@ -202,7 +202,7 @@ impl Consul {
         let mut answer = registry::nodes(names.iter().map(String::as_str), cx.me());
         if reply.header(FILTERED) == Some("true") {
             let note = "Consul leaves out instances for which access_token lacks service:read or node:read";
-            answer.notes.push(note.into());
+            answer.notes.push(note.to_owned().into());
         }
         self.own.check(own.as_ref(), answer)
     }

@@ -7,8 +7,8 @@ use toml::Table;
 use trunkline_proto::{NameError, NameForm, NodeName};
 use trunkline_reconcile::evidence::{Answer, Kind, Peer};
 
-use super::{Names, Place, Sources, Strategy};
-use crate::config::{BuildCx, ConfigError, wording};
+use super::{Names, Place, Retired, Sources, Strategy};
+use crate::config::{BuildCx, ConfigError};
 use crate::env::Env;
 use crate::kit::options::{Options as _, options, takes};
 use crate::naming::Naming;
@@ -19,7 +19,7 @@ pub(super) const STRATEGY: Strategy = Strategy {
     modules: &["Cluster.Strategy.Epmd"],
     summary: "a fixed list of nodes, found through EPMD on their hosts",
     fields: Config::FIELDS,
-    retired: &[(
+    retired: &[Retired::new(
         "timeout",
         "every node is retried for ever, with a growing backoff",
     )],
@@ -35,7 +35,9 @@ const HOSTS: &str = "a list of node names, [\"app@10.0.0.5\", …], or { env = \
 options! {
     struct Config {
         /// the nodes, with or without our own; an empty list switches the topology off
-        hosts: List = takes(HOSTS).required().example(r#"["app@10.0.0.5", "app@10.0.0.6"]"#),
+        hosts: List = takes(HOSTS)
+            .takes_env()
+            .required().example(r#"["app@10.0.0.5", "app@10.0.0.6"]"#),
     }
 }
 
@@ -126,7 +128,7 @@ fn build(place: &Place<'_>, table: &Table, cx: &BuildCx) -> Result<Sources, Conf
     for text in &texts {
         let name = node(text).map_err(|error| {
             let what = format!("hosts has {text:?}, and {error}");
-            ConfigError::new(place.path, Some("hosts"), what, wording::expected(HOSTS))
+            ConfigError::expected(place.path, "hosts", what, HOSTS)
         })?;
         hosts.push(name.canonical());
     }

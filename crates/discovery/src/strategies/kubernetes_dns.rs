@@ -4,7 +4,7 @@
 use toml::{Table, Value};
 
 use super::dns;
-use super::{Names, Place, Sources, Strategy};
+use super::{Names, Place, Retired, Sources, Strategy};
 use crate::config::{BuildCx, ConfigError, Millis};
 use crate::dns::Family;
 use crate::kit::options::{
@@ -20,7 +20,10 @@ pub(super) const STRATEGY: Strategy = Strategy {
     ],
     summary: "the pods of a headless service of Kubernetes, from its DNS",
     fields: Config::FIELDS,
-    retired: &[("resolver", "there is one resolver, see nameservers")],
+    retired: &[Retired::new(
+        "resolver",
+        "there is one resolver, see nameservers",
+    )],
     example: "service = \"web-headless\"\n",
     build,
     names,

@@ -134,9 +134,8 @@ pub struct Strategy {
     pub summary: &'static str,
     /// The strategy's own options. [`COMMON`] are added to them.
     pub fields: &'static [Field],
-    /// Keys that its counterpart elsewhere has but that have no effect here, with the reason. A
-    /// reason that begins with `write` names the key that takes its place.
-    pub retired: &'static [(&'static str, &'static str)],
+    /// Keys that its counterpart elsewhere has but that have no effect here.
+    pub retired: &'static [Retired],
     /// A configuration that works, as TOML without the table's header.
     pub example: &'static str,
     /// Builds its sources from options with checked keys. `place` is for errors: `topologies.web`.
@@ -149,6 +148,35 @@ pub struct Strategy {
     pub suspicious: fn(&str, &Table, Option<&str>) -> Vec<ConfigError>,
     /// A warning if only the environment chose this strategy: what it means, and what to do.
     pub unconfigured: Option<(&'static str, &'static str)>,
+}
+
+/// A key of another library that has no effect here.
+#[derive(Debug)]
+pub struct Retired {
+    /// The key.
+    pub key: &'static str,
+    /// The reason, or what to write if the key is renamed.
+    pub why: &'static str,
+    is_renamed: bool,
+}
+
+impl Retired {
+    const fn new(key: &'static str, why: &'static str) -> Self {
+        Self {
+            key,
+            why,
+            is_renamed: false,
+        }
+    }
+
+    /// A key that has another name here.
+    const fn renamed(key: &'static str, fix: &'static str) -> Self {
+        Self {
+            key,
+            why: fix,
+            is_renamed: true,
+        }
+    }
 }
 
 /// The `suspicious` of a strategy that has no such settings.

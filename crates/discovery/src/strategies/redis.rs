@@ -1,6 +1,7 @@
 //! `redis`: each agent writes its node into one sorted set, whose scores are the times at which the
 //! entries end.
 
+use std::error::Error;
 use std::fmt;
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -19,11 +20,12 @@ use toml::Table;
 use trunkline_proto::NodeName;
 use trunkline_reconcile::evidence::{Answer, Kind};
 
-use super::{Place, Sources, Strategy};
+use super::{Place, Retired, Sources, Strategy};
 use crate::DiscoverError;
 use crate::clip::clip;
 use crate::config::{BuildCx, ConfigError, Millis, Renewable, Secret};
 use crate::dns::Resolver;
+use crate::error::Cause;
 use crate::http::{self, Secrets, io_text};
 use crate::kit::client;
 use crate::kit::options::{Options as _, POLLING_INTERVAL, SECRET, TTL, options, takes};
@@ -39,9 +41,9 @@ pub(super) const STRATEGY: Strategy = Strategy {
     summary: "the nodes that announce themselves in Redis or Valkey",
     fields: Config::FIELDS,
     retired: &[
-        ("query", "write key, the sorted set with the nodes"),
-        ("node_sname", "the entries are whole names"),
-        ("poll_interval", "write polling_interval"),
+        Retired::renamed("query", "write key, the sorted set with the nodes"),
+        Retired::new("node_sname", "the entries are whole names"),
+        Retired::renamed("poll_interval", "write polling_interval"),
     ],
     example: "key = \"my_app\"\n",
     build,
@@ -213,14 +215,15 @@ impl Server {
             let Some(tls) = &self.tls else {
                 return Ok(self.on(socket, work).await);
             };
-            let failed = |why: String| DiscoverError::Tls {
+            let failed = |why, cause| DiscoverError::Tls {
                 to: to.clone(),
                 why,
+                cause,
             };
             let name = ServerName::try_from(self.certified(host).to_owned());
-            let name = name.map_err(|error| failed(error.to_string()))?;
+            let name = name.map_err(|error| failed(error.to_string(), Cause::Other))?;
             let socket = tls.connect(name, socket).await;
-            let socket = socket.map_err(|error| failed(io_text(&error)))?;
+            let socket = socket.map_err(|error| failed(io_text(&error), http::cause(&error)))?;
             Ok(self.on(socket, work).await)
         };
 
@@ -309,10 +312,15 @@ fn refusal(
         Some("MOVED" | "ASK" | "CLUSTERDOWN") => "retrying; see CLUSTER INFO on that server",
         _ => "check that the address is that of a Redis server, and look at its log",
     };
+    // The crate keeps an I/O error in an `Arc`, whose `source` skips it.
+    let io = error
+        .source()
+        .and_then(|it| it.downcast_ref::<Arc<dyn Error + Send + Sync>>());
     DiscoverError::NotReady {
         what: format!("Redis at {host}:{port}: {}", clip(said)),
         cure: cure.into(),
     }
+    .transient_if(io.is_some_and(|io| http::cause(&**io) == Cause::Transient))
 }
 
 /// Hides the login, which has the password.

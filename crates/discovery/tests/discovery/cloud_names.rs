@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
 
 use crate::support::http_server::{HttpServer, Reply, Request, ok, status};
 use trunkline_discovery::Env;
+use trunkline_discovery::dns::Family;
 use trunkline_discovery::naming::Naming;
 use trunkline_discovery::platform::{self, CloudHost, NameOptions, Network, Platform};
 use trunkline_discovery::strategies::{Names, own_name};
@@ -79,7 +80,7 @@ async fn named(host: CloudHost, env: &Env) -> String {
         clouds: vec![host],
         ..NameOptions::default()
     };
-    match platform::name(env, &options).await {
+    match platform::name(env, &options, Family::V4).await {
         Ok(named) => format!("{} from {}", named.node, named.source),
         Err(error) => format!("{error} · {}", error.cure()),
     }
@@ -302,7 +303,7 @@ async fn machines_of_aws_have_the_address_of_their_topology() {
     let options = "strategy = 'ecs'\nservice_name = 'web'\n".parse().unwrap();
     let env = env(&[("ECS_CONTAINER_METADATA_URI_V4", &uri)]);
     let options = own_name(vec![Names::of(&options, &env)], None);
-    let named = platform::name(&env, &options).await.unwrap();
+    let named = platform::name(&env, &options, Family::V4).await.unwrap();
     assert_eq!(named.node.as_str(), "app@10.0.2.106");
 }
 

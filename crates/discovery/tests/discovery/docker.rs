@@ -9,6 +9,7 @@ use crate::support::tls::signed;
 use crate::support::{cx, fixture, line, start, start_with};
 use serde_json::{Value, json};
 use trunkline_discovery::config::BuildCx;
+use trunkline_discovery::dns::Family;
 use trunkline_discovery::platform::{self, NameSource};
 use trunkline_discovery::strategies::{self, Names, own_name};
 use trunkline_discovery::{Env, Report};
@@ -249,7 +250,7 @@ async fn the_own_node_has_the_address_of_its_container() {
         vec![Names::of(&topology, &env)],
         "hello".parse().ok().as_ref(),
     );
-    let named = platform::name(&env, &options).await.unwrap();
+    let named = platform::name(&env, &options, Family::V4).await.unwrap();
     assert_eq!(
         (named.node.as_str(), named.source),
         ("hello@172.19.0.6", NameSource::Host)

@@ -6,6 +6,7 @@ use crate::support::docker::{Engine, fault};
 use crate::support::http_server::{HttpServer, Reply, Request};
 use crate::support::{fixture, line, start};
 use trunkline_discovery::Env;
+use trunkline_discovery::dns::Family;
 use trunkline_discovery::platform;
 use trunkline_discovery::strategies::{Names, own_name};
 use trunkline_reconcile::evidence::NOT_DIALLED;
@@ -105,6 +106,6 @@ async fn the_own_node_has_the_address_of_its_task() {
     let topology = "strategy = 'docker_swarm'\nstack_name = 'shop'\nservice_name = 'web'";
     let names = Names::of(&topology.parse().unwrap(), &env);
     let options = own_name(vec![names], "hello".parse().ok().as_ref());
-    let named = platform::name(&env, &options).await.unwrap();
+    let named = platform::name(&env, &options, Family::V4).await.unwrap();
     assert_eq!(named.node.as_str(), "hello@10.0.1.8");
 }

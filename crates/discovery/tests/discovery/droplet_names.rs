@@ -131,7 +131,9 @@ async fn names_are_learned_from_each_droplets_epmd() {
     hosts().set("10.128.192.138", Mapper::Refuses);
     let report = look("learn", "worker@10.128.192.124").await;
     assert!(
-        report.answer.unwrap().notes[0].starts_with("10.128.192.138: nothing answers at its EPMD")
+        report.answer.unwrap().notes[0]
+            .text
+            .starts_with("10.128.192.138: nothing answers at its EPMD")
     );
     hosts().set("10.128.192.124", Mapper::Refuses);
     let report = look("learn", "worker@10.128.192.124").await;

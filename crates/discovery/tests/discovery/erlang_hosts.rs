@@ -112,7 +112,9 @@ async fn error_while_no_host_has_ever_answered() {
         .unwrap();
     assert_eq!(answer.peers, []);
     assert!(
-        answer.notes[0].starts_with("10.0.0.2: nothing answers"),
+        answer.notes[0]
+            .text
+            .starts_with("10.0.0.2: nothing answers"),
         "{:?}",
         answer.notes
     );

@@ -324,7 +324,7 @@ async fn names_stay_when_an_epmd_stops_answering() {
     let note = tokio::time::timeout(support::DEADLINE, noted)
         .await
         .unwrap();
-    assert!(note.starts_with("fdaa::2: its EPMD"), "{note}");
+    assert!(note.text.starts_with("fdaa::2: its EPMD"), "{note}");
 }
 
 #[tokio::test]

@@ -3,6 +3,7 @@
 
 use trunkline_discovery::Report;
 use trunkline_discovery::config::BuildCx;
+use trunkline_reconcile::note::NoteKind;
 
 use crate::support::dns_server::{A, Answer, Asked, DnsServer, Rr, SRV, encode};
 use crate::support::kubernetes::pod_with_search_list;
@@ -55,9 +56,9 @@ async fn service_that_is_not_headless_is_named() {
         let [note] = &answer.notes[..] else {
             panic!("{answer:?}");
         };
-        let (what, fix) = note
-            .split_once(" · ")
-            .expect("crates/cli/src/doctor/checks/sources.rs takes the fix from after the dot");
+        let NoteKind::Fault { what, fix } = &note.kind else {
+            panic!("{note:?}");
+        };
         assert!(what.contains(FRONT) && fix.ends_with("clusterIP: None"));
     }
 }

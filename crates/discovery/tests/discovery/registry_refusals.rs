@@ -108,7 +108,7 @@ async fn consul_reader_only_reads_and_notes_a_filtered_list() {
     );
     let mut running = start_announcing(&options, "app@10.0.0.9", &cx());
     let notes = running.next().await.answer.unwrap().notes;
-    assert!(notes[0].contains("node:read"), "{notes:?}");
+    assert!(notes[0].text.contains("node:read"), "{notes:?}");
     running.handles.remove(0).stop(Duration::from_secs(5)).await;
     assert!(server.requests().iter().all(|it| it.method == "GET"));
 }

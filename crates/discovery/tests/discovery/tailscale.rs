@@ -5,6 +5,7 @@ use std::path::Path;
 use crate::support::http_server::{HttpServer, Reply};
 use crate::support::tailscale::{api, daemon, userspace_daemon};
 use crate::support::{build, line, start};
+use trunkline_discovery::dns::Family;
 use trunkline_discovery::platform;
 use trunkline_discovery::strategies::{Names, own_name};
 use trunkline_discovery::{Env, Report};
@@ -97,7 +98,7 @@ async fn the_own_node_has_the_address_of_this_machine_in_the_tailnet() {
     let env = Env::from_iter([("", "")]).with_root(dir.path());
     let topology = options(&socket, "hostname = 'my-app'\nappname = 'my_app'");
     let names = Names::of(&topology.parse().unwrap(), &env);
-    let named = platform::name(&env, &own_name(vec![names], None)).await;
+    let named = platform::name(&env, &own_name(vec![names], None), Family::V4).await;
     assert_eq!(named.unwrap().node.as_str(), ME);
 }
 

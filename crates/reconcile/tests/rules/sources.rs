@@ -239,7 +239,9 @@ fn skipped_entries_are_reported_once() {
     let mut world = World::fleet(2);
     let id = trunkline_reconcile::evidence::SourceId("api".into());
     if let Some(Ok(answer)) = world.answers.get_mut(&id) {
-        answer.notes.push("web-9 has no private address".into());
+        answer
+            .notes
+            .push("web-9 has no private address".to_owned().into());
     }
     world.run(60);
     assert_eq!(world.count(|e| matches!(e, Event::Note { .. })), 1);

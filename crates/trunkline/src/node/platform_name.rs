@@ -52,7 +52,8 @@ impl PlatformName {
             Self::Fly(env) => fly::node_name(env, None),
             #[cfg(feature = "digitalocean")]
             Self::Droplet(env, options) => {
-                let found = platform::name(env, options).await;
+                let preferred = trunkline_discovery::dns::Family::V4;
+                let found = platform::name(env, options, preferred).await;
                 found.map(|it| it.node).inspect(warn_of_container)
             }
         };

@@ -94,7 +94,7 @@ async fn learn(learner: &Learner) -> (Vec<String>, Vec<String>) {
     let peers = learned.peers.iter();
     (
         peers.map(|peer| peer.node.to_string()).collect(),
-        learned.notes,
+        learned.notes.into_iter().map(|note| note.text).collect(),
     )
 }
 

@@ -207,6 +207,7 @@ fn scripted(topology: &str, script: mpsc::UnboundedReceiver<Vec<NodeName>>) -> T
         )],
         health_check: None,
         off: None,
+        enabled: true,
     }
 }
 

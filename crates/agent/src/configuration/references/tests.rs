@@ -28,7 +28,7 @@ fn every_key_of_every_section_comes_from_a_variable() {
     };
 
     for section in ["node", "engine", "admin", "hooks"] {
-        let takes_secret = |field: &&Field| field.secret && field.allowed.contains("{ env =");
+        let takes_secret = |field: &&Field| field.secret && field.takes_env;
         for field in fields(section).unwrap().iter().filter(|f| !takes_secret(f)) {
             let key = field.name;
             let literal = field.shown().unwrap();

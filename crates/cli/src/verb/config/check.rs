@@ -136,6 +136,7 @@ fn finding(failure: Failure) -> Finding {
         line: None,
         section: None,
         key: None,
+        value: None,
     }
 }
 

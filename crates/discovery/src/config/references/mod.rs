@@ -85,13 +85,14 @@ impl Resolved<'_> {
         };
         let written = self.written.get(*key).and_then(Value::as_str);
         if !origins.is_empty() {
-            error.what = format!("{} (from {})", error.what, origins.join(", "));
+            error.what = format!("{} (from {})", error.what, origins.join(", ")).into();
         } else if let Some(text) = written.filter(|text| text.contains("${")) {
             let form = match template::lone_variable(text) {
                 Some(name) => format!("{{ env = \"{name}\" }}"),
                 None => "{ template = \"…\" }".to_owned(),
             };
             error.cure = format!("a plain string never expands: write {key} = {form}");
+            error.lists_values = false;
         }
         error
     }

@@ -2,7 +2,7 @@
 
 use toml::{Table, Value};
 
-use crate::config::{Field, wording};
+use crate::config::{Field, Form};
 
 /// The type of a value.
 pub(crate) enum Shape {
@@ -34,8 +34,8 @@ impl Shape {
         let shown = field.shown().and_then(|toml| toml.parse::<Value>().ok());
         let is_text = shown.as_ref().is_none_or(Value::is_str);
         match shown {
-            _ if field.secret && (!is_text || wording::takes_env(field)) => Self::Untouched,
-            _ if is_text && wording::takes_list(field) => Self::TextOrList,
+            _ if field.secret && (!is_text || field.takes_env) => Self::Untouched,
+            _ if field.form == Form::TextOrList => Self::TextOrList,
             shown => Self::like(shown.as_ref()),
         }
     }

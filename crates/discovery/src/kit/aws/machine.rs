@@ -185,6 +185,7 @@ fn no_token(error: &DiscoverError) -> DiscoverError {
         what,
         cure: cure.into(),
     }
+    .transient_if(error.is_transient())
 }
 
 fn refused(reply: &Reply) -> DiscoverError {

@@ -13,7 +13,7 @@ pub(crate) use app_prefix::AppPrefix;
 pub(crate) use name_match::NameMatch;
 pub(crate) use shared::*;
 
-use crate::config::{ConfigError, Field, check_keys};
+use crate::config::{ConfigError, Field, Form, check_keys};
 
 /// Declares a struct of options, and implements [`Options`] for it.
 ///
@@ -132,6 +132,16 @@ impl Declaration {
     /// Hides the value in errors.
     pub(crate) const fn secret(mut self) -> Self {
         self.field.secret = true;
+        self
+    }
+
+    pub(crate) const fn form(mut self, form: Form) -> Self {
+        self.field.form = form;
+        self
+    }
+
+    pub(crate) const fn takes_env(mut self) -> Self {
+        self.field.takes_env = true;
         self
     }
 

@@ -7,11 +7,11 @@ use toml::Value;
 use trunkline_proto::Basename;
 
 use super::{Declaration, takes};
-use crate::config::{self, ConfigError, Field, Millis};
+use crate::config::{self, ConfigError, Field, Form, Millis};
 use crate::kit::entries;
 
 pub(crate) const FLAG: Declaration = takes("true or false").default("false");
-pub(crate) const SECRET: Declaration = takes(config::SECRET).secret();
+pub(crate) const SECRET: Declaration = takes(config::SECRET).secret().takes_env();
 pub(crate) const PEM_FILE: Declaration = takes("a PEM file");
 pub(crate) const URL: Declaration = takes("an address with http or https");
 
@@ -24,6 +24,7 @@ pub(crate) const API_URL: Declaration =
 
 pub(crate) const INTERVAL: Declaration =
     takes(r#"a duration such as "5s" or "500ms", or a number of milliseconds, at least 100 ms"#)
+        .form(Form::Duration)
         .check(long_enough);
 
 pub(crate) const POLLING_INTERVAL: Declaration = INTERVAL
@@ -32,6 +33,7 @@ pub(crate) const POLLING_INTERVAL: Declaration = INTERVAL
 
 /// Four default intervals: an entry outlives one failed renewal and the wait after it.
 pub(crate) const TTL: Declaration = takes(r#"a duration such as "20s", or a number of milliseconds"#)
+    .form(Form::Duration)
     .summary("how long our own node stays listed after its agent was killed; at least twice polling_interval")
     .default(r#""20s""#);
 
@@ -67,6 +69,7 @@ pub(crate) const NAMESERVERS: Declaration =
 pub(crate) const NAME_MATCH: Declaration = takes(
     r#"a string that the name before the @ contains, "app", or a list of whole names, ["app", "web"]"#,
 )
+.form(Form::TextOrList)
 .summary("only nodes with such names; by default all")
 .example(r#""app""#)
 .not_empty();

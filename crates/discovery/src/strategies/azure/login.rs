@@ -89,7 +89,8 @@ impl Account {
             Some(name) => DiscoverError::NotReady {
                 what: format!("the login through ${name} is not supported, and {error}"),
                 cure: SUPPORTED.into(),
-            },
+            }
+            .transient_if(error.is_transient()),
             None => error,
         }
     }

@@ -3,7 +3,7 @@
 use serde::Deserialize;
 
 use super::NAMING;
-use crate::config::{ConfigError, Millis, Secret};
+use crate::config::{ConfigError, Form, Millis, Secret};
 use crate::kit::client::ClientOptions;
 use crate::kit::options::{
     API_URL, FLAG, NETWORK, POLLING_INTERVAL, SECRET, Strings, URL, options, takes,
@@ -29,6 +29,7 @@ options! {
             takes(r#"a region's slug, "nyc3""#).not_empty().example(r#""nyc3""#),
         /// only Droplets in this VPC, or in one of several that are peered
         vpc_uuid: Option<Strings> = takes("a VPC's UUID, or a list of them")
+            .form(Form::TextOrList)
             .not_empty().example(r#""760e09ef-dc84-11e8-981e-3cfdfeaae000""#),
         /// which kind the API lists; "gpus" not together with tag_name
         r#type: Type = takes(r#""droplets" or "gpus""#).default(r#""droplets""#),

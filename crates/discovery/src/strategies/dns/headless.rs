@@ -7,8 +7,8 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use tokio::sync::Mutex;
 use tokio::time::timeout;
-use trunkline_reconcile::advice::notes;
 use trunkline_reconcile::evidence::{Answer, Peer};
+use trunkline_reconcile::note::Note;
 
 use crate::DiscoverError;
 use crate::dns::{Resolver, Said};
@@ -53,7 +53,7 @@ impl Headless {
                 "the Service {service} is not headless, so DNS gives its cluster IP and not its pods"
             );
             let fix = "use a Service with clusterIP: None";
-            answer.notes.push(notes::with_fix(&what, fix));
+            answer.notes.push(Note::with_fix(&what, fix));
             peer.labels.insert(NOT_HEADLESS.into(), service);
         }
         Ok(answer)

@@ -12,7 +12,7 @@ use serde::Deserialize;
 use toml::Table;
 use trunkline_reconcile::evidence::Kind;
 
-use super::{Names, Place, Sources, Strategy};
+use super::{Names, Place, Retired, Sources, Strategy};
 use crate::config::{BuildCx, ConfigError, Millis};
 use crate::dns::{Family, Resolver, parse_nameserver};
 use crate::env::Env;
@@ -32,13 +32,13 @@ pub(super) const STRATEGY: Strategy = Strategy {
     summary: "every A, AAAA or SRV record of a name is a node",
     fields: Config::FIELDS,
     retired: &[
-        (
+        Retired::new(
             "connect_timeout",
             "connect_timeout of [engine] applies to every topology",
         ),
-        ("log", "the log says what changes, TRUNKLINE_LOG how much"),
-        ("resolver", "there is one resolver, see nameservers"),
-        (
+        Retired::new("log", "the log says what changes, TRUNKLINE_LOG how much"),
+        Retired::new("resolver", "there is one resolver, see nameservers"),
+        Retired::new(
             "name",
             "there is no process to name; the topology has a name",
         ),
@@ -59,7 +59,7 @@ const SRV_LABELS: &[&str] = &["srv.target", "srv.port"];
 options! {
     struct Config {
         /// the name to look up, or several
-        query: Queries = takes(query::ALLOWED).required().example(r#""my-app.internal""#),
+        query: Queries = takes(query::ALLOWED).takes_env().required().example(r#""my-app.internal""#),
         /// the part of the nodes' names before the @; by default that of our own node
         node_basename: Option<String> = takes(NAMING).example(r#""my_app""#),
         /// the record types to ask for

@@ -12,7 +12,7 @@ use tokio::sync::Mutex;
 use toml::Table;
 
 use super::{Names, Place, Sources, Strategy};
-use crate::config::{BuildCx, ConfigError, Millis};
+use crate::config::{BuildCx, ConfigError, Form, Millis};
 use crate::env::Env;
 use crate::kit::entries;
 use crate::kit::options::{
@@ -41,6 +41,7 @@ options! {
     struct Config {
         /// only containers with this label, or with all of several
         labels: Option<Strings> = takes(r#"a label, "cluster" or "cluster=web", or a list of them"#)
+            .form(Form::TextOrList)
             .not_empty().example(r#""cluster=web""#),
         /// only containers of this project of Docker Compose
         compose_project: Option<String> =

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::Deserialize;
 
-use crate::config::{ConfigError, Millis};
+use crate::config::{ConfigError, Form, Millis};
 use crate::kit::aws::Access;
 use crate::kit::options::{AppPrefix, NETWORK, POLLING_INTERVAL, options, takes};
 use crate::platform::Network;
@@ -17,6 +17,7 @@ options! {
         ec2_tagvalue: Option<String> = takes(VALUE).not_empty().example(r#""shop""#),
         /// only instances that have all these tags, too
         tags: Option<BTreeMap<String, String>> = takes(r#"a table of tags, { env = "prod" }"#)
+            .form(Form::Table)
             .example(r#"{ env = "prod", role = "web" }"#),
         /// only instances of this Auto Scaling group; without any tag that of this machine
         autoscaling_group: Option<String> = takes("a group's name").not_empty().example(r#""web""#),

@@ -6,7 +6,7 @@ mod listing;
 
 use toml::Table;
 
-use super::{Names, Place, Sources, Strategy};
+use super::{Names, Place, Retired, Sources, Strategy};
 use crate::config::{BuildCx, ConfigError};
 use crate::kit::aws;
 use crate::kit::entries;
@@ -24,15 +24,15 @@ pub(super) const STRATEGY: Strategy = Strategy {
     summary: "the EC2 instances with given tags, or of an Auto Scaling group",
     fields: Config::FIELDS,
     retired: &[
-        (
+        Retired::new(
             "ip_to_nodename",
             "it is a function there, and names are node_basename@ADDRESS here, or learned with node_basename = \"learn\"",
         ),
-        ("show_debug", "--log-level debug shows more"),
-        ("tag_key", "write ec2_tagname"),
-        ("tag_name", "write ec2_tagname"),
-        ("tag_value", "write ec2_tagvalue"),
-        ("check_interval", "write polling_interval"),
+        Retired::new("show_debug", "--log-level debug shows more"),
+        Retired::renamed("tag_key", "write ec2_tagname"),
+        Retired::renamed("tag_name", "write ec2_tagname"),
+        Retired::renamed("tag_value", "write ec2_tagvalue"),
+        Retired::renamed("check_interval", "write polling_interval"),
     ],
     example: "ec2_tagname = \"cluster\"\nec2_tagvalue = \"shop\"\n",
     build,

@@ -5,8 +5,8 @@ mod listing;
 
 use toml::Table;
 
-use super::{Names, Place, Sources, Strategy};
-use crate::config::{BuildCx, ConfigError, Millis};
+use super::{Names, Place, Retired, Sources, Strategy};
+use crate::config::{BuildCx, ConfigError, Form, Millis};
 use crate::kit::aws::{self, Access};
 use crate::kit::entries;
 use crate::kit::options::{AppPrefix, Options as _, POLLING_INTERVAL, Strings, options, takes};
@@ -22,10 +22,10 @@ pub(super) const STRATEGY: Strategy = Strategy {
     summary: "the running tasks of a service in Amazon ECS",
     fields: Config::FIELDS,
     retired: &[
-        ("ecs_cluster", "write cluster"),
-        ("ecs_family", "write family"),
-        ("tag_key", "service_name or family selects the tasks"),
-        ("tag_value", "service_name or family selects the tasks"),
+        Retired::renamed("ecs_cluster", "write cluster"),
+        Retired::renamed("ecs_family", "write family"),
+        Retired::new("tag_key", "service_name or family selects the tasks"),
+        Retired::new("tag_value", "service_name or family selects the tasks"),
     ],
     example: "cluster = \"shop\"\nservice_name = \"web\"\n",
     build,
@@ -40,7 +40,9 @@ options! {
         cluster: Option<String> = takes("a cluster's name or ARN").not_empty().example(r#""shop""#),
         /// only tasks of this service, or of one of several; without family that of this task
         service_name: Option<Strings> =
-            takes("a service's name, or a list of them").not_empty().example(r#""web""#),
+            takes("a service's name, or a list of them")
+                .form(Form::TextOrList)
+                .not_empty().example(r#""web""#),
         /// only tasks of this family, for tasks without a service; not together with service_name
         family: Option<String> =
             takes("the family of a task definition").not_empty().example(r#""web""#),

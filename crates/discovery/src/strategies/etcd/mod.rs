@@ -12,10 +12,10 @@ use futures_util::future::BoxFuture;
 use tokio::sync::Mutex;
 use toml::Table;
 use trunkline_proto::NodeName;
-use trunkline_reconcile::advice::notes;
 use trunkline_reconcile::evidence::{Answer, Kind};
+use trunkline_reconcile::note::Note;
 
-use super::{Place, Sources, Strategy};
+use super::{Place, Retired, Sources, Strategy};
 use crate::DiscoverError;
 use crate::config::{BuildCx, ConfigError, Millis, Secret};
 use crate::kit::client;
@@ -33,11 +33,11 @@ pub(super) const STRATEGY: Strategy = Strategy {
     summary: "the nodes that announce themselves in etcd v3",
     fields: Config::FIELDS,
     retired: &[
-        (
+        Retired::new(
             "ttl_refresh_interval",
             "the lease is renewed every polling_interval",
         ),
-        ("http_opts", "a request has a limit of 10 s"),
+        Retired::new("http_opts", "a request has a limit of 10 s"),
     ],
     example: "etcd_nodes = [\"http://10.0.0.1:2379\"]\ndirectory = \"my_app\"\n",
     build: |place, table, cx| build(place, table, cx, false),
@@ -226,7 +226,7 @@ impl Etcd {
         if answer.peers.iter().any(|peer| !peer.is_self) {
             self.warns_of_library.store(false, Ordering::Relaxed);
         } else if self.warns_of_library.load(Ordering::Relaxed) {
-            answer.notes.push(notes::with_fix(LIBRARY_UNSEEN, RUN_BOTH));
+            answer.notes.push(Note::with_fix(LIBRARY_UNSEEN, RUN_BOTH));
         }
         self.own.check(me.as_ref(), answer)
     }

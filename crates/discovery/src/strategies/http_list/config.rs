@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::config::{ConfigError, Millis, Secret};
+use crate::config::{ConfigError, Form, Millis, Secret};
 use crate::kit::options::{Declaration, NETWORK, POLLING_INTERVAL, SECRET, URL, options, takes};
 use crate::kit::own_server::ServerOptions;
 use crate::platform::Network;
@@ -21,7 +21,10 @@ options! {
         token: Option<Secret> = SECRET.example(r#"{ env = "API_TOKEN" }"#),
         /// other headers to send
         headers: Option<BTreeMap<String, Secret>> =
-            takes(HEADERS).secret().example(r#"{ X-Auth-Token = { env = "API_TOKEN" } }"#),
+            takes(HEADERS)
+                .form(Form::Table)
+                .takes_env()
+                .secret().example(r#"{ X-Auth-Token = { env = "API_TOKEN" } }"#),
         /// where the list is in the answer; by default the answer is the list
         items: String = PATH.default(r#""""#),
         /// where the node, the host or a list of addresses is in each entry; by default the entry
@@ -32,7 +35,8 @@ options! {
         /// only entries with these values; of a list, one value must match
         only: Option<BTreeMap<String, String>> =
             takes(r#"a table of paths and strings, { status = "running" }"#)
-            .example(r#"{ status = "running" }"#),
+                .form(Form::Table)
+                .example(r#"{ status = "running" }"#),
         /// where the address of the next page is, or its cursor
         next: Option<String> = PATH.example(r#""meta.links.next""#),
         /// the parameter of url for the cursor in next; without next, for the numbers 1, 2, …

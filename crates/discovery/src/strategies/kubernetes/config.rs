@@ -6,7 +6,7 @@ use serde::Deserialize;
 
 use super::finding::{MASTER, NAMESPACE};
 use super::watching::LookUp;
-use crate::config::Millis;
+use crate::config::{Form, Millis};
 use crate::kit::options::{
     BASENAME, BASENAME_ALIAS, FLAG, POLLING_INTERVAL, Strings, options, takes,
 };
@@ -27,7 +27,9 @@ options! {
         /// what follows the @: the pod's address, its name in DNS, or its host name
         mode: Mode = takes(r#""ip", "dns" or "hostname""#).default(r#""ip""#),
         /// where the pods are; each namespace needs a Role; by default that of our own pod
-        kubernetes_namespace: Option<Strings> = takes(NAMESPACE).example(r#""shop""#),
+        kubernetes_namespace: Option<Strings> = takes(NAMESPACE)
+            .form(Form::TextOrList)
+            .example(r#""shop""#),
         /// the service in the names of the mode "hostname"; by default each pod's own
         kubernetes_service_name: Option<String> =
             takes("the name of a service").example(r#""web""#),

@@ -7,7 +7,7 @@ mod source;
 use toml::Table;
 
 use self::source::{Mdns, Settings};
-use super::{Names, Place, Sources, Strategy};
+use super::{Names, Place, Retired, Sources, Strategy};
 use crate::config::{BuildCx, ConfigError};
 use crate::env::Env;
 use crate::kit::entries;
@@ -19,10 +19,10 @@ pub(super) const STRATEGY: Strategy = Strategy {
     summary: "nodes that announce themselves on the local network, as printers do",
     fields: Config::FIELDS,
     retired: &[
-        ("domain", "multicast DNS has the domain local only"),
-        ("timeout", "the search goes on as long as the agent runs"),
-        ("v4", "IPv4 addresses are used, unless ipv6 = true"),
-        ("v6", "write ipv6"),
+        Retired::new("domain", "multicast DNS has the domain local only"),
+        Retired::new("timeout", "the search goes on as long as the agent runs"),
+        Retired::new("v4", "IPv4 addresses are used, unless ipv6 = true"),
+        Retired::renamed("v6", "write ipv6"),
     ],
     example: "service = \"_epmd._tcp\"\n",
     build,

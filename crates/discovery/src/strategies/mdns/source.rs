@@ -10,6 +10,7 @@ use mdns_sd::{IfKind, ServiceDaemon, ServiceInfo};
 use tokio::time::{Instant, sleep_until, timeout};
 use trunkline_proto::NodeName;
 use trunkline_reconcile::evidence::{Answer, Kind};
+use trunkline_reconcile::note::Note;
 
 use super::found::{Found, NODE};
 use crate::DiscoverError;
@@ -140,7 +141,7 @@ impl Settings {
         let (entries, notes) = found.entries(self.ipv6);
         let cx = PollCx::new(cx.me());
         let mut answer = entries::answer("mdns", entries, &self.basenames, &cx).await?;
-        answer.notes.extend(notes);
+        answer.notes.extend(notes.into_iter().map(Note::from));
         Ok(answer)
     }
 

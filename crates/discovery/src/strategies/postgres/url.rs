@@ -1,7 +1,5 @@
 //! A database's address in the forms of libpq and Ecto:
 //! `postgres://USER:PASSWORD@HOST:PORT/DATABASE?…`.
-//!
-//! The module is public only for the command, and no part of the stable API.
 
 use std::path::PathBuf;
 

@@ -13,8 +13,8 @@ pub(super) mod substitutes;
 use toml::{Table, Value};
 
 use self::substitutes::instead;
-use super::{COMMON, ENABLED, Place, Sources, Strategy, TABLE, find, name_of};
-use crate::config::{BuildCx, ConfigError, nearest, show, wording};
+use super::{COMMON, ENABLED, Place, Retired, Sources, Strategy, TABLE, find, name_of};
+use crate::config::{BuildCx, ConfigError, nearest, show};
 use crate::features;
 use crate::health::{self, HealthCheck};
 use crate::source::BuiltSource;
@@ -32,6 +32,8 @@ pub struct Topology {
     pub health_check: Option<HealthCheck>,
     /// Why the topology has no sources.
     pub off: Option<String>,
+    /// The option `enabled`. An enabled topology can be off too, as when its variable is empty.
+    pub enabled: bool,
 }
 
 /// Builds the topology `name` from its table, which includes `strategy`. Returns every mistake that
@@ -62,7 +64,7 @@ fn build_resolved(place: Place<'_>, table: &Table, cx: &BuildCx) -> Result<Topol
         (row.build)(&place, &options, cx).map_err(|error| atom(error, row, &options))?
     } else {
         // A missing token is not a mistake on a host where the topology is off.
-        Sources::Off(wording::DISABLED.into())
+        Sources::Off("enabled is false".into())
     };
     let (sources, off) = match built {
         Sources::Ask(sources) => (sources, None),
@@ -74,6 +76,7 @@ fn build_resolved(place: Place<'_>, table: &Table, cx: &BuildCx) -> Result<Topol
         sources,
         health_check,
         off,
+        enabled,
     })
 }
 
@@ -121,6 +124,7 @@ fn atom(error: ConfigError, row: &Strategy, options: &Table) -> ConfigError {
         (Some(key), Some(text)) => {
             let what = format!("{key} = \":{text}\" is written as an atom of Elixir");
             ConfigError::new(&error.place, Some(key), what, format!("write \"{text}\""))
+                .quoting(text)
         }
         _ => error,
     }
@@ -153,9 +157,14 @@ fn check_keys(path: &str, row: &Strategy, options: &Table) -> Result<(), ConfigE
             return Err(ConfigError::new(path, Some(key), what, *cure));
         }
     }
-    for (key, why) in row.retired {
+    for Retired {
+        key,
+        why,
+        is_renamed,
+    } in row.retired
+    {
         if options.contains_key(*key) {
-            let (what, cure) = if wording::gives_new_name(why) {
+            let (what, cure) = if *is_renamed {
                 (format!("{key} has another name here"), *why)
             } else {
                 (format!("{key} is not supported: {why}"), "remove it")

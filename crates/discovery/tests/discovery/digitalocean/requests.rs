@@ -330,8 +330,12 @@ async fn long_texts_of_the_api_are_cut_in_notes_and_errors() {
     let homeless = page(&[droplet(1, &endless, &[], &[])], None);
     let note = answer(look(move |_| ok(homeless.clone()), "").await).notes;
     assert_eq!(note.len(), 1);
-    assert!(note[0].len() < 300, "{} bytes", note[0].len());
-    assert!(note[0].ends_with("… (1) has no private IPv4 address and is skipped"));
+    assert!(note[0].text.len() < 300, "{} bytes", note[0].text.len());
+    assert!(
+        note[0]
+            .text
+            .ends_with("… (1) has no private IPv4 address and is skipped")
+    );
 
     let texts = [
         json!({"droplets": endless}).to_string(),

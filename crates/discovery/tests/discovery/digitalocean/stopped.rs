@@ -66,7 +66,11 @@ impl Account {
         let (me, seen) = watch::channel(Some(name.parse().unwrap()));
         let mut agent = Agent {
             reports,
-            source: source.start_among(report, seen, Some(self.site.as_seen_by(&name))),
+            source: source.start(
+                report,
+                seen,
+                support::member(Some(self.site.as_seen_by(&name))),
+            ),
             _me: me,
         };
         agent.stopped_at(3).await;
