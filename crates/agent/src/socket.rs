@@ -32,9 +32,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::admin;
 use crate::http;
-pub use crate::local_agent::{
-    Claim, ClaimError, LocalAgent, LocalError, SilentAgent, all_use_defaults, served,
-};
+pub use crate::local_agent::{LocalAgent, LocalError, SilentAgent, served};
 pub use crate::os::{Folders, is_isolated};
 use crate::release::RemoteFlags;
 pub use crate::status::way::Way;
@@ -93,6 +91,7 @@ async fn way(State(view): State<Arc<LiveView>>, uri: Uri) -> Json<Option<Way>> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::local_agent::Claim;
 
     fn status_route(node: &str) -> Router {
         let status = serde_json::json!({
@@ -124,7 +123,7 @@ mod tests {
         assert_eq!(ours.len(), 2);
         assert_eq!(ours[0].node.as_str(), "a@10.0.0.1");
 
-        let error = LocalAgent::only(&folders).await.unwrap_err().what();
+        let error = LocalAgent::own(None, &folders).await.unwrap_err().what();
         // Other agents may run on this host.
         let named = |node| error.contains(node);
         assert!(named("a@10.0.0.1") && named("b@10.0.0.2"), "{error}");

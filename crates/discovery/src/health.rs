@@ -51,7 +51,7 @@ static SLOTS: Semaphore = Semaphore::const_new(MAX_CHECKS);
 pub(crate) const KEYS: [&str; 5] = ["type", "port", "timeout", "rise", "fall"];
 
 /// The allowed values of a health check, for error texts.
-pub const ALLOWED: &str = "{ type = \"tcp\", port = 1…65535, timeout = \"500ms\", rise = 1, fall = 3 }, \
+pub(crate) const ALLOWED: &str = "{ type = \"tcp\", port = 1…65535, timeout = \"500ms\", rise = 1, fall = 3 }, \
      of which type and port are required";
 
 /// The result of one check.

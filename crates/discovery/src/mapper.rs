@@ -9,7 +9,7 @@ use thiserror::Error;
 use trunkline_proto::{FileLimit, NodeName};
 
 /// The port of a port mapper, unless `ERL_EPMD_PORT` is set.
-pub const DEFAULT_PORT: u16 = 4369;
+pub(crate) const DEFAULT_PORT: u16 = 4369;
 
 /// A client that asks port mappers for their nodes.
 pub trait PortMapper: fmt::Debug + Send + Sync {
@@ -66,7 +66,7 @@ pub enum MapperFailure {
 
 impl MapperFailure {
     /// What to do about the failure, as one clause.
-    pub fn cure(&self) -> &'static str {
+    pub(crate) fn cure(&self) -> &'static str {
         match self {
             Self::Refused(_) => "start a node there; with ERL_EPMD_PORT, set the same on all hosts",
             Self::Silent(_) => "check that the host is up and that no firewall drops the packets",

@@ -48,14 +48,6 @@ impl Naming {
         let basename = text.parse::<Basename>();
         basename.map(Self::Fixed).map_err(|why| why.to_string())
     }
-
-    /// The template, if `node_basename` is one.
-    pub fn template(&self) -> Option<&Template> {
-        match self {
-            Self::Template(template) => Some(template),
-            Self::Fixed(_) | Self::Learn => None,
-        }
-    }
 }
 
 impl Template {
@@ -86,7 +78,7 @@ impl Template {
     }
 
     /// The labels that the template needs.
-    pub fn labels(&self) -> impl Iterator<Item = &str> {
+    pub(crate) fn labels(&self) -> impl Iterator<Item = &str> {
         self.0.iter().filter_map(|part| match part {
             Part::Label(label) => Some(label.as_str()),
             Part::Text(_) => None,
@@ -97,7 +89,7 @@ impl Template {
     ///
     /// # Errors
     /// The error is the name of a label that the node lacks, or that is empty.
-    pub fn fill(&self, label: impl Fn(&str) -> Option<String>) -> Result<Basename, &str> {
+    pub(crate) fn fill(&self, label: impl Fn(&str) -> Option<String>) -> Result<Basename, &str> {
         let mut text = String::new();
         let mut last = "";
         for part in &self.0 {
@@ -161,8 +153,11 @@ mod tests {
     fn three_forms() {
         assert_eq!(parse("app"), Ok(Naming::Fixed("app".parse().unwrap())));
         assert_eq!(parse("learn"), Ok(Naming::Learn));
-        let naming = parse("app-{tags.role}_{name}").unwrap();
-        let template = naming.template().unwrap();
+        let template_of = |text| match parse(text) {
+            Ok(Naming::Template(template)) => template,
+            other => panic!("{other:?}"),
+        };
+        let template = template_of("app-{tags.role}_{name}");
         assert_eq!(template.to_string(), "app-{tags.role}_{name}");
         assert_eq!(template.labels().collect::<Vec<_>>(), ["tags.role", "name"]);
         let label = |name: &str| (name != "region").then(|| format!("<{name}>"));
@@ -170,10 +165,10 @@ mod tests {
             template.fill(label).unwrap().as_str(),
             "app--tags-role-_-name-"
         );
-        let naming = parse("{region}").unwrap();
-        assert_eq!(naming.template().unwrap().fill(label), Err("region"));
+        let template = template_of("{region}");
+        assert_eq!(template.fill(label), Err("region"));
         let empty = |_: &str| Some(String::new());
-        assert_eq!(naming.template().unwrap().fill(empty), Err("region"));
+        assert_eq!(template.fill(empty), Err("region"));
     }
 
     #[test]

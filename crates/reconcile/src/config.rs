@@ -106,7 +106,7 @@ pub struct Fraction(u16);
 
 impl Fraction {
     /// One half.
-    pub const HALF: Self = Self(500);
+    pub(crate) const HALF: Self = Self(500);
 
     pub(crate) const TENTH: Self = Self(100);
 
@@ -128,7 +128,7 @@ impl Fraction {
     }
 
     /// That fraction of `n`, rounded down, but at least one.
-    pub fn of(self, n: usize) -> usize {
+    pub(crate) fn of(self, n: usize) -> usize {
         let part = n.saturating_mul(usize::from(self.0)).checked_div(1000);
         part.unwrap_or(0).max(1)
     }

@@ -44,7 +44,7 @@ pub struct Question(pub [u8; 16]);
 
 impl Entry {
     /// Whether the agent still writes its entry, every [`REWRITE`], and will stay.
-    pub fn is_live(&self) -> bool {
+    pub(crate) fn is_live(&self) -> bool {
         !self.leaving && self.age <= STALE
     }
 }

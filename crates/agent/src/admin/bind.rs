@@ -17,7 +17,7 @@ const TRIES: u16 = 100;
 /// Why the agent can't listen. `Display` says what happened, [`cure`](Self::cure) what to do.
 #[derive(Debug, Error)]
 #[non_exhaustive]
-pub enum AdminError {
+pub(crate) enum AdminError {
     /// Another process listens there.
     #[error("the admin address {0} is taken")]
     Taken(SocketAddr),
@@ -28,7 +28,7 @@ pub enum AdminError {
 
 impl AdminError {
     /// One clause in the imperative.
-    pub const fn cure(&self) -> &'static str {
+    pub(crate) const fn cure(&self) -> &'static str {
         match self {
             Self::Taken(_) => {
                 "stop the program that listens there, choose another port, or remove the key listen"
@@ -46,15 +46,8 @@ impl From<AdminError> for AgentError {
 
 /// Listens on `configured`, which must be free; else on the default address or, when that is taken,
 /// on the next free port after it, which is logged.
-///
-/// # Errors
-/// See [`AdminError`].
-pub async fn bind(configured: Option<SocketAddr>) -> Result<TcpListener, AdminError> {
-    bind_except(configured, &[]).await
-}
-
-/// As [`bind`]. Unless it is configured, the address has none of the ports that the node needs.
-pub(crate) async fn bind_except(
+/// Unless it is configured, the address has none of the ports that the node needs.
+pub(crate) async fn bind(
     configured: Option<SocketAddr>,
     of_node: &[u16],
 ) -> Result<TcpListener, AdminError> {
@@ -104,16 +97,16 @@ mod tests {
     async fn configured_address_that_is_taken_is_an_error() {
         let holder = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let addr = holder.local_addr().unwrap();
-        let error = bind(Some(addr)).await.unwrap_err();
+        let error = bind(Some(addr), &[]).await.unwrap_err();
         assert!(matches!(error, AdminError::Taken(taken) if taken == addr));
     }
 
     #[tokio::test]
     async fn next_port_is_used_when_the_default_is_taken() {
         // The default itself may be taken on this machine.
-        let first = bind(None).await.unwrap().local_addr().unwrap();
+        let first = bind(None, &[]).await.unwrap().local_addr().unwrap();
         let holder = TcpListener::bind(first).await;
-        let second = bind(None).await.unwrap();
+        let second = bind(None, &[]).await.unwrap();
         assert!(second.local_addr().unwrap().ip().is_loopback());
         drop(holder);
     }

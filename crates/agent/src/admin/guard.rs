@@ -18,7 +18,7 @@ use super::session::{self, Sessions};
 use crate::page;
 
 /// Decides which requests are answered.
-pub struct Guard {
+pub(crate) struct Guard {
     loopback: bool,
     token: Option<Zeroizing<Vec<u8>>>,
     sessions: Sessions,
@@ -26,7 +26,7 @@ pub struct Guard {
 
 impl Guard {
     /// For a listener on `ip`. A token, when there is one, is required on loopback, too.
-    pub fn new(ip: IpAddr, token: Option<Zeroizing<Vec<u8>>>) -> Self {
+    pub(crate) fn new(ip: IpAddr, token: Option<Zeroizing<Vec<u8>>>) -> Self {
         let loopback = ip.to_canonical().is_loopback();
         Self {
             loopback,

@@ -20,9 +20,10 @@ use axum::{Json, Router, middleware};
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 
-pub(crate) use bind::bind_except;
-pub use bind::{AdminError, DEFAULT_LISTEN, bind};
-pub use guard::Guard;
+pub(crate) use bind::AdminError;
+pub use bind::DEFAULT_LISTEN;
+pub(crate) use bind::bind;
+pub(crate) use guard::Guard;
 
 use crate::health::Health;
 use crate::health::code::{ADDRESS_GONE, NODE_SILENT};

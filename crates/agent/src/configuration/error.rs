@@ -19,7 +19,11 @@ pub struct ConfigError {
 
 impl ConfigError {
     /// Each argument is one clause.
-    pub fn new(what: impl Into<String>, place: impl Into<String>, cure: impl Into<String>) -> Self {
+    pub(crate) fn new(
+        what: impl Into<String>,
+        place: impl Into<String>,
+        cure: impl Into<String>,
+    ) -> Self {
         Self {
             what: what.into(),
             place: place.into(),

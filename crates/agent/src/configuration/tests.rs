@@ -374,11 +374,12 @@ fn utf16_is_read_and_other_encodings_are_named() {
     let file = dir.path().join("t.toml");
     let read = |bytes: &[u8]| {
         fs::write(&file, bytes).unwrap();
-        let node = NodeOptions::load(Some(&file)).map_err(|error| {
-            let (_, line) = error.place.rsplit_once(':').unwrap();
-            format!("{}, line {line}", error.what)
-        });
-        node.map(|node| node.name.map(|name| name.to_string()))
+        let node =
+            NodeOptions::load_available(Some(&file), &Env::from_process()).map_err(|error| {
+                let (_, line) = error.place.rsplit_once(':').unwrap();
+                format!("{}, line {line}", error.what)
+            });
+        node.map(|(node, _)| node.name.map(|name| name.to_string()))
     };
     let text = "[node]\n# für Ωmega 🚂\nname = 'a@h'\n";
     let name = Ok(Some("a@h".to_owned()));

@@ -7,7 +7,7 @@ use toml::Table;
 use trunkline_discovery::config::{ConfigError, Field, check_keys, read};
 
 /// The keys of `[node.tls]`.
-pub const FIELDS: &[Field] = &[
+pub(crate) const FIELDS: &[Field] = &[
     Field::new(
         "optfile",
         "a path",

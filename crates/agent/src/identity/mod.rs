@@ -96,7 +96,7 @@ impl Identity {
     ///
     /// # Errors
     /// When there are several.
-    pub async fn registered(epmd_port: u16) -> Result<Option<Self>, ConfigError> {
+    pub(crate) async fn registered(epmd_port: u16) -> Result<Option<Self>, ConfigError> {
         let mut nodes = match visible_nodes(epmd_port).await {
             Ok(nodes) => nodes,
             Err(error) => {
@@ -135,7 +135,7 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 ///
 /// # Errors
 /// As [`Identity::find`].
-pub async fn wait(config: &AgentConfig, env: &Env) -> Result<Identity, ConfigError> {
+pub(crate) async fn wait(config: &AgentConfig, env: &Env) -> Result<Identity, ConfigError> {
     let mut logged = false;
     loop {
         if let Some(found) = Identity::find(config, env).await? {
@@ -153,11 +153,6 @@ pub async fn wait(config: &AgentConfig, env: &Env) -> Result<Identity, ConfigErr
 }
 
 impl AgentConfig {
-    /// [`own_name`](Self::own_name) in an empty environment.
-    pub fn name_options(&self) -> NameOptions {
-        self.own_name(&Env::from_iter([("", "")]))
-    }
-
     /// How this node is named: `[node] name`, else the name that the topologies look for, so that
     /// peers find it. On a platform its own topology decides.
     pub fn own_name(&self, env: &Env) -> NameOptions {

@@ -7,7 +7,7 @@ use trunkline_proto::NodeName;
 
 use super::{Identity, epmd_port};
 use crate::configuration::{AgentConfig, ConfigError};
-pub use crate::names::name::{bad_address, parse};
+pub use crate::names::name::parse;
 use crate::names::registered::visible_nodes;
 use crate::release::erl_flags::ErlFlags;
 use crate::release::{Launch, release_node};

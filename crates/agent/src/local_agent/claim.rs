@@ -17,7 +17,7 @@ use crate::os::{self, Folders, try_lock};
 /// do.
 #[derive(Debug, Error)]
 #[non_exhaustive]
-pub enum ClaimError {
+pub(crate) enum ClaimError {
     /// Another agent serves the node.
     #[error("another agent{} already serves {node}", pid_text(pid))]
     Taken {
@@ -40,7 +40,7 @@ pub enum ClaimError {
 
 impl ClaimError {
     /// Where it happened.
-    pub fn place(&self) -> String {
+    pub(crate) fn place(&self) -> String {
         match self {
             Self::Taken { path, .. } => path.display().to_string(),
             Self::Name { .. } => os::NAME_LOCKS.to_owned(),
@@ -48,7 +48,7 @@ impl ClaimError {
     }
 
     /// One clause in the imperative.
-    pub const fn cure(&self) -> &'static str {
+    pub(crate) const fn cure(&self) -> &'static str {
         match self {
             Self::Taken { .. } => "stop that one first: a node can have only one agent",
             Self::Name { .. } => "allow this process to create them",
@@ -70,8 +70,8 @@ fn pid_text(pid: &Option<u32>) -> String {
 /// node's name (on Linux an abstract socket), and a file with the process id, when a folder can be
 /// written. Dropping the claim removes the unix socket.
 #[derive(Debug)]
-pub struct Claim {
-    files: Option<Files>,
+pub(crate) struct Claim {
+    _files: Option<Files>,
     _name: OwnedFd,
 }
 
@@ -79,7 +79,7 @@ pub struct Claim {
 #[derive(Debug)]
 struct Files {
     socket: PathBuf,
-    lock: File,
+    _lock: File,
 }
 
 impl Claim {
@@ -89,7 +89,7 @@ impl Claim {
     ///
     /// # Errors
     /// See [`ClaimError`].
-    pub fn take(
+    pub(crate) fn take(
         node: &NodeName,
         epmd_port: u16,
         folders: &Folders,
@@ -116,22 +116,13 @@ impl Claim {
             Ok((listener, files)) => (Ok(listener), Some(files)),
             Err(error) => (Err(error), None),
         };
-        Ok((Self { files, _name: name }, listener))
-    }
-
-    /// The path of the unix socket, when there is one.
-    pub fn path(&self) -> Option<&Path> {
-        self.files.as_ref().map(|files| files.socket.as_path())
-    }
-
-    /// Notes in the lock file that the node uses plain TCP and the EPMD on port 4369. The next
-    /// claim empties the file.
-    pub(crate) fn note_defaults(&self) {
-        if let Some(files) = &self.files
-            && let Err(error) = (&files.lock).write_all(DEFAULTS.as_bytes())
-        {
-            tracing::debug!("could not write the lock file: {error}");
-        }
+        Ok((
+            Self {
+                _files: files,
+                _name: name,
+            },
+            listener,
+        ))
     }
 }
 
@@ -140,7 +131,7 @@ impl Files {
         let file = |extension| folders.file(node.as_str(), extension).map_err(Refusal::Io);
         Ok(Self {
             socket: file("sock")?,
-            lock: lock(node, &file("lock")?)?,
+            _lock: lock(node, &file("lock")?)?,
         })
     }
 }
@@ -156,18 +147,6 @@ impl Drop for Files {
         }
     }
 }
-
-/// Whether the nodes of all agents in `folders` use plain TCP and the EPMD on port 4369. A command
-/// that has a node's name and the cookie then needs nothing from an agent.
-pub fn all_use_defaults(folders: &Folders) -> bool {
-    folders.sockets().iter().all(|socket| {
-        fs::read(socket.with_extension("lock"))
-            .is_ok_and(|text| text.ends_with(DEFAULTS.as_bytes()))
-    })
-}
-
-/// The second line of a lock file. The first has the process id.
-const DEFAULTS: &str = "defaults\n";
 
 /// The nodes that have an agent in this network namespace, also those of agents without a unix
 /// socket. Names are cut after about 90 characters. Empty on systems other than Linux.
@@ -232,13 +211,12 @@ mod tests {
         let folders = Folders::new(Some(home.path()));
         let node: NodeName = "app@10.0.0.1".parse().unwrap();
         let (first, _listener) = Claim::take(&node, 4369, &folders).unwrap();
-        let mode = fs::metadata(first.path().unwrap())
+        let mode = fs::metadata(&first._files.as_ref().unwrap().socket)
             .unwrap()
             .permissions()
             .mode();
         assert_eq!(mode & 0o777, 0o600);
 
-        first.note_defaults();
         let error = Claim::take(&node, 4369, &folders).unwrap_err().to_string();
         let pid = std::process::id();
         let what = format!("another agent (pid {pid}) already serves app@10.0.0.1");
@@ -247,26 +225,6 @@ mod tests {
         drop(first);
         let (_again, listener) = Claim::take(&node, 4369, &folders).unwrap();
         listener.unwrap();
-    }
-
-    #[tokio::test]
-    async fn note_of_defaults_ends_with_the_next_claim() {
-        let home = tempfile::tempdir().unwrap();
-        let folders = Folders::only(home.path());
-        assert!(all_use_defaults(&folders));
-        for node in ["app@10.0.0.5".to_owned(), "a".repeat(200) + "@10.0.0.5"] {
-            let take = || {
-                Claim::take(&node.parse().unwrap(), 4369, &folders)
-                    .unwrap()
-                    .0
-            };
-            let first = take();
-            first.note_defaults();
-            assert!(all_use_defaults(&folders));
-            drop(first);
-            let _second = take();
-            assert!(!all_use_defaults(&folders));
-        }
     }
 
     #[tokio::test]
@@ -286,7 +244,7 @@ mod tests {
         let folders = Folders::new(Some(home.path()));
         let node: NodeName = "app@10.0.0.2".parse().unwrap();
         let (claim, listener) = Claim::take(&node, 4369, &folders).unwrap();
-        let path = claim.path().unwrap().to_owned();
+        let path = claim._files.as_ref().unwrap().socket.clone();
         drop((listener, claim));
         drop(std::os::unix::net::UnixListener::bind(&path).unwrap());
         assert!(path.exists());
@@ -302,7 +260,7 @@ mod tests {
         let folders = Folders::unwritable(&file);
         let node: NodeName = "app@10.0.0.4".parse().unwrap();
         let (claim, listener) = Claim::take(&node, 4369, &folders).unwrap();
-        assert!(listener.is_err() && claim.path().is_none());
+        assert!(listener.is_err() && claim._files.is_none());
         let error = Claim::take(&node, 4369, &folders).unwrap_err();
         assert!(matches!(error, ClaimError::Taken { .. }), "{error}");
         let is_listed = served().contains(&"app@10.0.0.4".to_owned());

@@ -16,7 +16,8 @@ use tokio::time::timeout;
 use trunkline_proto::{Cookie, NodeName};
 use zeroize::Zeroizing;
 
-pub use self::claim::{Claim, ClaimError, all_use_defaults, served};
+pub(crate) use self::claim::Claim;
+pub use self::claim::served;
 use crate::os::{Folders, is_foreign, path_in};
 use crate::release::{RemoteFlags, name_at};
 use crate::status::health::Health;
@@ -177,14 +178,6 @@ impl LocalError {
 }
 
 impl LocalAgent {
-    /// The only agent on this host.
-    ///
-    /// # Errors
-    /// When there is none, or more than one, or it doesn't answer.
-    pub async fn only(folders: &Folders) -> Result<Self, LocalError> {
-        Self::own(None, folders).await
-    }
-
     /// The agent for a command that is part of the release in the folder `release`: that release's,
     /// else the only one that isn't known to serve another.
     ///

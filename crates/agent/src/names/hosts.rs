@@ -22,14 +22,6 @@ pub struct HostResolver {
 }
 
 impl HostResolver {
-    /// With this DNS resolver.
-    pub const fn new(resolver: Resolver) -> Self {
-        Self {
-            resolver,
-            here: None,
-        }
-    }
-
     /// Takes `host` for this host when neither the file nor DNS knows it: a node may get its host
     /// name from `ERL_INETRC`.
     #[must_use]

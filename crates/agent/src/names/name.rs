@@ -17,7 +17,7 @@ pub fn parse(text: &str) -> Result<NodeName, String> {
 
 /// Says that the host of `node` looks like an IP address but is not valid: four numbers with one
 /// above 255, or a colon.
-pub fn bad_address(node: &NodeName) -> Option<String> {
+pub(crate) fn bad_address(node: &NodeName) -> Option<String> {
     let host = node.host();
     let is_number = |part: &&str| !part.is_empty() && part.bytes().all(|b| b.is_ascii_digit());
     let parts: Vec<&str> = host.split('.').collect();

@@ -64,14 +64,6 @@ impl Folders {
         Self { own, uid }
     }
 
-    /// Only `dir`, also for root.
-    #[cfg(test)]
-    pub(crate) fn only(dir: &Path) -> Self {
-        let uid = rustix::process::getuid().as_raw().max(1);
-        let own = vec![dir.join("trunkline")];
-        Self { own, uid }
-    }
-
     /// The path of a file in the first folder that this user can write. Creates the folder when it
     /// is missing.
     pub(crate) fn file(&self, name: &str, extension: &str) -> io::Result<PathBuf> {

@@ -11,7 +11,7 @@ use super::{ATTACHING, CMD, is_relx, quoting};
 
 /// The variables with flags, in the order in which `erl` reads them. Elixir's scripts pass the
 /// second one on. `erl` reads the flags of its command between the second and the third.
-pub const VARIABLES: [&str; 4] = [
+pub(crate) const VARIABLES: [&str; 4] = [
     "ERL_AFLAGS",
     "ELIXIR_ERL_OPTIONS",
     "ERL_FLAGS",
@@ -68,7 +68,7 @@ impl ErlFlags {
     }
 
     /// The flags in each variable and in a command, as pairs of place and text.
-    pub fn of_command(
+    pub(crate) fn of_command(
         variable: impl Fn(&str) -> Option<(String, String)>,
         command: impl IntoIterator<Item = (String, String)>,
     ) -> Self {
@@ -109,7 +109,7 @@ impl ErlFlags {
     }
 
     /// All words between an occurrence of `flag` and the next flag.
-    pub fn all(&self, flag: &str) -> Vec<&str> {
+    pub(crate) fn all(&self, flag: &str) -> Vec<&str> {
         let each = self.each(&[flag]).into_iter();
         each.flat_map(|(_, values, _)| values).collect()
     }
@@ -187,7 +187,7 @@ const MAX_BYTES: u64 = 64 << 10;
 
 /// The flags in a `vm.args` file, without comments. Empty when it can't be read. relx generates the
 /// file from `vm.args.src`, which is read first.
-pub fn vm_args(path: &Path) -> String {
+pub(crate) fn vm_args(path: &Path) -> String {
     let mut template = path.as_os_str().to_owned();
     template.push(".src");
     let mut text = Vec::new();
@@ -217,7 +217,7 @@ fn vm_args_path(env: &Env) -> Option<PathBuf> {
 
 /// The folder of the release's current version in `root`: `releases/0.1.0`, with `vm.args` and
 /// `env.sh`.
-pub fn release_folder(root: &Path, env: &Env) -> Option<PathBuf> {
+pub(crate) fn release_folder(root: &Path, env: &Env) -> Option<PathBuf> {
     let releases = root.join("releases");
     let data = fs::read_to_string(releases.join("start_erl.data")).unwrap_or_default();
     let current = || data.split_whitespace().nth(1);

@@ -27,7 +27,7 @@ pub use self::remote_flags::RemoteFlags;
 pub const STARTING: [&str; 4] = ["start", "start_iex", "daemon", "daemon_iex"];
 
 /// The commands of a release that connect to its running node.
-pub const ATTACHING: [&str; 5] = ["remote", "rpc", "stop", "restart", "pid"];
+pub(crate) const ATTACHING: [&str; 5] = ["remote", "rpc", "stop", "restart", "pid"];
 
 /// The name in `RELEASE_NODE`.
 pub(crate) fn release_node(env: &Env) -> Result<Option<Named>, PlatformError> {

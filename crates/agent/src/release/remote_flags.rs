@@ -13,7 +13,7 @@ pub struct RemoteFlags(BTreeMap<String, String>);
 
 impl RemoteFlags {
     /// The flags with which another node reaches the node that has `flags`.
-    pub fn of(flags: &ErlFlags) -> Self {
+    pub(crate) fn of(flags: &ErlFlags) -> Self {
         let protocol = flags
             .find("-proto_dist")
             .map(|it| format!("-proto_dist {}", it.value));

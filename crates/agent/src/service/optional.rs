@@ -87,7 +87,7 @@ impl AdminAddress {
         if self.waits_for_node() {
             return Ok(None);
         }
-        match admin::bind_except(self.configured, &self.node_ports).await {
+        match admin::bind(self.configured, &self.node_ports).await {
             Err(error) if self.if_missing == IfMissing::Warn => {
                 warn_of_missing_admin(&error);
                 Ok(None)
@@ -117,7 +117,7 @@ impl AdminAddress {
         }
 
         loop {
-            match admin::bind_except(self.configured, &self.node_ports).await {
+            match admin::bind(self.configured, &self.node_ports).await {
                 Ok(listener) => {
                     log_admin(&listener);
                     return listener;

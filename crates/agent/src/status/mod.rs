@@ -45,7 +45,7 @@ pub struct AgentStatus {
 impl AgentStatus {
     /// The number of nodes in the cluster: this one, when the agent is attached to it, and the
     /// connected peers.
-    pub fn cluster_size(&self) -> usize {
+    pub(crate) fn cluster_size(&self) -> usize {
         let peers = self.topologies.iter().flat_map(|topology| &topology.peers);
         let connected = peers.filter(|peer| peer.state == "connected");
         let mut names: Vec<_> = connected.map(|peer| peer.node.as_str()).collect();

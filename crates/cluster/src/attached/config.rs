@@ -60,7 +60,7 @@ impl AttachConfig {
 
     /// The name under which we attach. A node accepts one agent. Hash rings skip names that begin
     /// with `rem-`. A node that answers `not_allowed` gets the name without that prefix.
-    pub fn agent_name(&self) -> Result<NodeName, NameError> {
+    pub(crate) fn agent_name(&self) -> Result<NodeName, NameError> {
         format!("rem-trunkline-{}@{}", self.node.alive(), self.node.host()).parse()
     }
 
@@ -78,7 +78,7 @@ impl AttachConfig {
 
     /// The name that our probes use towards peers, with `rem-` as in
     /// [`agent_name`](Self::agent_name).
-    pub fn probe_name(&self) -> Result<NodeName, NameError> {
+    pub(crate) fn probe_name(&self) -> Result<NodeName, NameError> {
         format!(
             "rem-trunkline-probe-{}@{}",
             self.node.alive(),

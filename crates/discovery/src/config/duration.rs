@@ -12,7 +12,8 @@ use serde::de::{self, Deserialize, Deserializer, Visitor};
 pub struct Millis(pub Duration);
 
 /// The values that [`Millis`] accepts, for error texts.
-pub const ALLOWED: &str = "a duration such as \"5s\" or \"500ms\", or a number of milliseconds";
+pub(crate) const ALLOWED: &str =
+    "a duration such as \"5s\" or \"500ms\", or a number of milliseconds";
 
 /// Longer than any sensible setting, and short enough that arithmetic on it never overflows.
 const MAX: Duration = Duration::from_secs(366 * 24 * 3600);

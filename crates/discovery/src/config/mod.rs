@@ -19,8 +19,9 @@ pub use nearest::nearest;
 pub(crate) use read::show;
 pub use read::{Field, Form, check_keys, read};
 pub(crate) use renewable::Renewable;
+pub(crate) use secret::ALLOWED as SECRET;
 pub(crate) use secret::short_text;
-pub use secret::{ALLOWED as SECRET, Secret, SecretText};
+pub use secret::{Secret, SecretText};
 
 use crate::dns;
 use crate::env::Env;
@@ -106,7 +107,7 @@ impl ConfigError {
     /// Marks an error that depends on the host: the configuration names a variable or a file that
     /// is missing here.
     #[must_use]
-    pub fn elsewhere(mut self) -> Self {
+    pub(crate) fn elsewhere(mut self) -> Self {
         self.elsewhere = true;
         self
     }
@@ -166,7 +167,7 @@ impl ConfigError {
     }
 
     /// An unknown key. The error names the most similar one of `known`, if there is one.
-    pub fn unknown_key<'a>(
+    pub(crate) fn unknown_key<'a>(
         place: impl Into<String>,
         key: &str,
         known: impl IntoIterator<Item = &'a str>,

@@ -74,21 +74,9 @@ impl Field {
         self.example.or(self.default)
     }
 
-    /// Makes it required.
-    pub const fn required(mut self) -> Self {
-        self.required = true;
-        self
-    }
-
     /// Hides its value.
     pub const fn secret(mut self) -> Self {
         self.secret = true;
-        self
-    }
-
-    /// Sets what it takes.
-    pub const fn form(mut self, form: Form) -> Self {
-        self.form = form;
         self
     }
 

@@ -26,8 +26,9 @@ use tokio::sync::Notify;
 use tokio::time::{Instant, sleep};
 
 pub use records::Srv;
+pub use servers::NameserverError;
+pub(crate) use servers::parse_nameserver;
 pub(crate) use servers::search_domains;
-pub use servers::{NameserverError, parse_nameserver};
 pub use verdict::{Flaw, Said, Verdict};
 
 use cache::Cache;
@@ -81,7 +82,7 @@ pub enum Family {
 
 impl Family {
     /// The family of an address. An IPv4-mapped one counts as IPv4.
-    pub fn of(ip: IpAddr) -> Self {
+    pub(crate) fn of(ip: IpAddr) -> Self {
         if ip.to_canonical().is_ipv4() {
             Self::V4
         } else {
@@ -365,7 +366,7 @@ impl fmt::Debug for Resolver {
 }
 
 /// Whether `name` can be looked up: labels of letters, digits, `-` and `_`, in any script.
-pub fn is_name(name: &str) -> bool {
+pub(crate) fn is_name(name: &str) -> bool {
     parse(name).is_ok()
 }
 

@@ -28,7 +28,7 @@ const MAX_SEARCH: usize = 16;
 pub struct NameserverError;
 
 /// Reads `"10.0.0.2"`, `"127.0.0.1:5353"`, `"fdaa::3"` or `"[fdaa::3]:53"`.
-pub fn parse_nameserver(text: &str) -> Result<SocketAddr, NameserverError> {
+pub(crate) fn parse_nameserver(text: &str) -> Result<SocketAddr, NameserverError> {
     if let Ok(address) = text.parse::<SocketAddr>() {
         return Some(address)
             .filter(|a| a.port() != 0)

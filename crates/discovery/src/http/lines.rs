@@ -11,7 +11,7 @@ use crate::config::SecretText;
 
 /// The answer to a request for lines.
 #[derive(Debug)]
-pub enum Opened {
+pub(crate) enum Opened {
     /// The status is 200, and lines follow.
     Lines(Lines),
     /// Any other status, with the whole answer.
@@ -20,7 +20,7 @@ pub enum Opened {
 
 /// The lines of an answer.
 #[derive(Debug)]
-pub struct Lines {
+pub(crate) struct Lines {
     response: Response,
     /// What was received after the last line.
     buffer: Vec<u8>,
@@ -34,7 +34,7 @@ pub struct Lines {
 impl Client {
     /// `GET url` for an answer that lasts up to `longest`. The client's own timeout counts until
     /// the answer begins, its `max_body` for each line.
-    pub async fn lines(
+    pub(crate) async fn lines(
         &self,
         url: &Url,
         token: Option<&SecretText>,
@@ -44,7 +44,7 @@ impl Client {
     }
 
     /// The same for any request.
-    pub async fn lines_of(
+    pub(crate) async fn lines_of(
         &self,
         request: Request,
         longest: Duration,
@@ -78,7 +78,7 @@ impl Client {
 impl Lines {
     /// The next line without its end, or `None` after the last one. A line that the server did not
     /// finish is dropped. Cancelling this future loses nothing.
-    pub async fn next(&mut self) -> Result<Option<Vec<u8>>, DiscoverError> {
+    pub(crate) async fn next(&mut self) -> Result<Option<Vec<u8>>, DiscoverError> {
         loop {
             let rest = self.buffer.get(self.searched..).unwrap_or_default();
             if let Some(end) = rest.iter().position(|byte| *byte == b'\n') {

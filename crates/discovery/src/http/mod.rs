@@ -26,8 +26,8 @@ use serde::de::DeserializeOwned;
 
 pub(crate) use errors::{cause, chain, io_text};
 pub use identity::Identity;
-pub use lines::{Lines, Opened};
-pub use page::same_origin;
+pub(crate) use lines::{Lines, Opened};
+pub(crate) use page::same_origin;
 pub(crate) use proxy::Proxy;
 pub use request::Request;
 pub(crate) use secrets::Secrets;
@@ -42,7 +42,7 @@ use crate::dns::Resolver;
 use crate::usage::Quota;
 
 /// The `User-Agent` of every request.
-pub const USER_AGENT: &str = concat!("trunkline/", env!("CARGO_PKG_VERSION"));
+pub(crate) const USER_AGENT: &str = concat!("trunkline/", env!("CARGO_PKG_VERSION"));
 
 /// The options of a [`Client`].
 #[derive(Clone, Debug)]
@@ -263,7 +263,7 @@ fn client_builder(
 
 impl Reply {
     /// Reads the body as JSON. The error has the line and column of the fault.
-    pub fn json<T: DeserializeOwned>(&self) -> Result<T, DiscoverError> {
+    pub(crate) fn json<T: DeserializeOwned>(&self) -> Result<T, DiscoverError> {
         serde_json::from_slice(&self.body).map_err(|error| DiscoverError::BadBody {
             from: self.from.clone(),
             why: self.quote(&error.to_string()),
@@ -287,7 +287,7 @@ impl Reply {
     }
 
     /// The text of a header. `name` is in lower case.
-    pub fn header(&self, name: &str) -> Option<&str> {
+    pub(crate) fn header(&self, name: &str) -> Option<&str> {
         headers::text(&self.headers, name)
     }
 
@@ -298,7 +298,7 @@ impl Reply {
 }
 
 /// Whether a token may be sent to `url`: over https to any host, over http only to this host.
-pub fn may_carry_token(url: &Url) -> bool {
+pub(crate) fn may_carry_token(url: &Url) -> bool {
     match url.scheme() {
         "https" => true,
         "http" => is_loopback(url),
@@ -330,7 +330,7 @@ pub fn parse_url(text: &str) -> Result<Url, String> {
 }
 
 /// Scheme, host and port, which errors use to name a server.
-pub fn origin(url: &Url) -> String {
+pub(crate) fn origin(url: &Url) -> String {
     url.origin().ascii_serialization()
 }
 
@@ -375,6 +375,3 @@ impl reqwest::dns::Resolve for Lookup {
         })
     }
 }
-
-/// A client that several sources share.
-pub type Shared = Arc<Client>;

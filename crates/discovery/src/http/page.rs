@@ -8,7 +8,7 @@ use crate::clip::clip;
 
 /// The URL of the next page, if it has the same origin as `current`: a token must not go elsewhere.
 /// `link` may be relative.
-pub fn same_origin(current: &Url, link: &str) -> Result<Url, DiscoverError> {
+pub(crate) fn same_origin(current: &Url, link: &str) -> Result<Url, DiscoverError> {
     let from = origin(current);
     let mut next = current.join(link).map_err(|error| DiscoverError::BadBody {
         from: from.clone(),

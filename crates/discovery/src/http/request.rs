@@ -75,20 +75,20 @@ impl Request {
 
     /// Adds a header without a secret.
     #[must_use]
-    pub fn header(mut self, name: HeaderName, value: HeaderValue) -> Self {
+    pub(crate) fn header(mut self, name: HeaderName, value: HeaderValue) -> Self {
         self.headers.insert(name, value);
         self
     }
 
     /// Sets a body of any type.
     #[must_use]
-    pub fn body(mut self, content_type: &'static str, body: Vec<u8>) -> Self {
+    pub(crate) fn body(mut self, content_type: &'static str, body: Vec<u8>) -> Self {
         self.body = Some(Zeroizing::new(body));
         self.header(CONTENT_TYPE, HeaderValue::from_static(content_type))
     }
 
     /// Adds a header with a secret. The request is then [`secret`](Self::secret).
-    pub fn secret_header(
+    pub(crate) fn secret_header(
         mut self,
         name: HeaderName,
         value: &SecretText,
@@ -100,7 +100,7 @@ impl Request {
     /// Marks a request that contains a secret. It is sent only where
     /// [`may_carry_token`](super::may_carry_token) allows it.
     #[must_use]
-    pub fn secret(mut self) -> Self {
+    pub(crate) fn secret(mut self) -> Self {
         self.is_secret = true;
         self
     }
@@ -130,7 +130,7 @@ impl Request {
 
     /// Sets the limit for the request and its whole answer, instead of the client's.
     #[must_use]
-    pub fn timeout(mut self, timeout: Duration) -> Self {
+    pub(crate) fn timeout(mut self, timeout: Duration) -> Self {
         self.timeout = Some(timeout);
         self
     }

@@ -145,7 +145,7 @@ pub enum Network {
 
 impl Network {
     /// The name in the configuration and in the metadata service's paths.
-    pub const fn as_str(self) -> &'static str {
+    pub(crate) const fn as_str(self) -> &'static str {
         match self {
             Self::Private => "private",
             Self::Public => "public",
@@ -286,14 +286,6 @@ pub const CHOSEN_BY: &[&str] = &[
 
 /// ECS sets it in every container, to the address of the task's metadata service.
 pub(crate) const TASK: &str = "ECS_CONTAINER_METADATA_URI_V4";
-
-/// Some of [`CHOSEN_BY`].
-pub const CHOOSING: [&str; 4] = [
-    "FLY_APP_NAME",
-    "DNS_CLUSTER_QUERY",
-    "KUBERNETES_SERVICE_HOST",
-    "DIGITALOCEAN_TOKEN",
-];
 
 /// The strategy for a configuration without topologies.
 pub fn default_strategy(env: &Env) -> DefaultStrategy {

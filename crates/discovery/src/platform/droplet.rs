@@ -13,7 +13,7 @@ use super::{Network, PlatformError};
 use crate::naming::{Naming, Template};
 
 /// The address of a Droplet's metadata service.
-pub const METADATA_URL: &str = "http://169.254.169.254/metadata/v1";
+pub(crate) const METADATA_URL: &str = "http://169.254.169.254/metadata/v1";
 
 /// The metadata service.
 #[derive(Clone, Debug)]
@@ -30,24 +30,6 @@ impl Metadata {
             service: Service::new(url)?,
             has_default_url: url == METADATA_URL,
         })
-    }
-
-    /// The Droplet's id, which identifies it in a listing.
-    pub async fn id(&self) -> Result<u64, PlatformError> {
-        self.service.in_time(|| self.find_id()).await
-    }
-
-    /// The Droplet's name.
-    pub async fn hostname(&self) -> Result<String, PlatformError> {
-        let ask = || self.service.required("hostname");
-        self.service.in_time(ask).await
-    }
-
-    /// Its first address on `network`. Droplets have no private IPv6 addresses, so that is an error
-    /// without a request.
-    pub async fn address(&self, network: Network, ipv6: bool) -> Result<IpAddr, PlatformError> {
-        let ask = || self.find_address(network, ipv6);
-        self.service.in_time(ask).await
     }
 
     /// `basename@address`. The basename is the Droplet's name, unless one is given, or a template

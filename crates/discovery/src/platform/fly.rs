@@ -38,10 +38,11 @@ pub fn node_name(env: &Env, basename: Option<&Basename>) -> Result<NodeName, Pla
 }
 
 /// The line in Fly's guide that sets the node's name in `env.sh`.
-pub const GUIDE: &str = "RELEASE_NODE=\"${FLY_APP_NAME}-${FLY_IMAGE_REF##*-}@${FLY_PRIVATE_IP}\"";
+pub(crate) const GUIDE: &str =
+    "RELEASE_NODE=\"${FLY_APP_NAME}-${FLY_IMAGE_REF##*-}@${FLY_PRIVATE_IP}\"";
 
 /// The name that a shell makes of [`GUIDE`]. It equals [`node_name`] for an image that Fly built.
-pub fn guides_name(env: &Env) -> String {
+pub(crate) fn guides_name(env: &Env) -> String {
     let value = |name| env.get(name).unwrap_or_default().to_string_lossy();
     let image = value("FLY_IMAGE_REF");
     let release = image.rsplit('-').next().unwrap_or_default();

@@ -36,7 +36,7 @@ enum Answer {
 
 impl OwnAddress {
     /// Asks with `ask`.
-    pub fn new(
+    pub(crate) fn new(
         ask: impl Fn() -> BoxFuture<'static, Option<IpAddr>> + Send + Sync + 'static,
     ) -> Self {
         Self {

@@ -135,12 +135,13 @@ mod tests {
 
     #[test]
     fn pieces_are_never_larger_than_configured() {
-        let sending = Sending::default().with_piece(1000).with_shared_piece(0);
+        let mut sending = Sending::default().with_piece(1000);
+        sending.shared_piece = 1;
         let mut bulk = Bulk::default();
         assert_eq!(bulk.piece(&sending), 1000);
         bulk.whole(true);
         assert_eq!(bulk.piece(&sending), 1);
-        let sending = sending.with_shared_piece(5000);
+        sending.shared_piece = 5000;
         assert_eq!(bulk.piece(&sending), 1000);
     }
 }

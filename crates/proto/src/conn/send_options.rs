@@ -35,16 +35,6 @@ impl Sending {
         Self { piece, ..self }
     }
 
-    /// Sets [`shared_piece`](Self::shared_piece); 0 counts as 1.
-    #[must_use]
-    pub const fn with_shared_piece(self, shared_piece: usize) -> Self {
-        let shared_piece = if shared_piece == 0 { 1 } else { shared_piece };
-        Self {
-            shared_piece,
-            ..self
-        }
-    }
-
     /// Sets [`atom_cache`](Self::atom_cache).
     #[must_use]
     pub const fn with_atom_cache(self, atom_cache: bool) -> Self {

@@ -165,7 +165,7 @@ impl Registry {
     }
 
     /// All registered nodes, the newest first.
-    pub fn registrations(&self) -> impl Iterator<Item = &Registration> {
+    pub(crate) fn registrations(&self) -> impl Iterator<Item = &Registration> {
         self.entries.iter().rev().map(|entry| &entry.registration)
     }
 
@@ -185,7 +185,7 @@ impl Registry {
     }
 
     /// The answer to DUMP_REQ. What OTP calls `fd` is the registration's id.
-    pub fn dump(&self, epmd_port: u16) -> Vec<u8> {
+    pub(crate) fn dump(&self, epmd_port: u16) -> Vec<u8> {
         let mut out = u32::from(epmd_port).to_be_bytes().to_vec();
         for Entry {
             id,

@@ -144,7 +144,7 @@ impl Registration {
     pub const HIGHEST: u16 = 6;
 
     /// The oldest version that OTP 25 to 29 register. The documentation gives another number.
-    pub const LOWEST: u16 = 5;
+    pub(crate) const LOWEST: u16 = 5;
 
     /// A registration with the values that OTP uses.
     pub fn new(alive: impl Into<String>, port: u16, node_type: NodeType) -> Self {

@@ -156,11 +156,6 @@ impl Nameless {
         &self.host
     }
 
-    /// The caller's flags.
-    pub const fn flags(&self) -> Flags {
-        self.flags
-    }
-
     /// Step 2, `named:`. Name and creation must never have been in use. OTP uses 13 random
     /// characters and a random creation. Each node counts as hidden to the other.
     pub fn accept(mut self, name: NodeName, creation: Creation) -> (Vec<u8>, Challenger) {

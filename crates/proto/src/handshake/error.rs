@@ -53,35 +53,7 @@ pub enum HandshakeError {
     CookieMismatch,
 }
 
-/// Which side causes an error.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Fault {
-    /// What answers is not a node, or is a broken one.
-    PeerBroken,
-    /// The nodes can't work together.
-    PeerIncompatible,
-    /// The other node refuses.
-    PeerRefuses,
-    /// Names or cookies differ. A person has to decide which are right.
-    Configuration,
-    /// Neither side: both dialled at once.
-    Race,
-}
-
 impl HandshakeError {
-    /// Which side causes the error.
-    pub const fn fault(&self) -> Fault {
-        match self {
-            Self::Malformed(_) | Self::FrameTooLarge(_) | Self::StatusNotDue(_) => {
-                Fault::PeerBroken
-            }
-            Self::MissingFlags { .. } | Self::OldVersion => Fault::PeerIncompatible,
-            Self::NotAllowed => Fault::PeerRefuses,
-            Self::NameMismatch { .. } | Self::CookieMismatch => Fault::Configuration,
-            Self::Nok | Self::StillAlive => Fault::Race,
-        }
-    }
-
     /// The error as a [`Reason`], which all parts of the project use.
     pub fn reason(&self) -> Reason {
         match self {

@@ -212,11 +212,6 @@ impl Greeted {
         &self.greeting
     }
 
-    /// What the other node sent about itself.
-    pub fn into_greeting(self) -> Greeting {
-        self.greeting
-    }
-
     /// Step 4. `challenge` must be unpredictable.
     pub fn reply(self, cookie: &Cookie, challenge: u32) -> (Vec<u8>, AwaitAck) {
         let digest = cookie.digest(self.challenge);

@@ -25,7 +25,7 @@ mod message;
 mod other_protocol;
 
 pub use admission::{Admission, dynamic_name};
-pub use error::{Fault, HandshakeError};
+pub use error::HandshakeError;
 pub use framer::{FrameTooLarge, HandshakeFramer, Prefix};
 pub use message::{
     Challenge, ChallengeAck, ChallengeReply, Malformed, MessageKind, SendName, Status,
