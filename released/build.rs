@@ -23,7 +23,7 @@ const PATHS: &[&str] = &[
 ];
 
 /// The only exceptions: the deliberate breaks, as the edits that `CHANGELOG.md` asks for.
-/// `Error::Timeout` is gone too, but the manual's code doesn't use it.
+/// Its other breaks, such as `Error::Timeout`, touch no code of the manual.
 const BREAKS: &[(&str, &str)] = &[
     (".strict()", ""),
     ("etf::Strict, ", ""),
