@@ -35,10 +35,10 @@ defmodule Trunkline.AgentTest do
     refute_received {[:trunkline, :cluster], _}
   end
 
-  test "each request is a line, and the next one waits for its answer" do
+  test "the request for the status also serves the figures and the wait for Mnesia" do
     answers = [figures: %{attached: 1}, mnesia_wait: nil]
-    cases = for {request, _} = answer <- answers, do: "#{request}) #{echo(answer)};;\n"
-    server = start_agent("while read line; do case $line in\n#{cases}*) exit;; esac; done")
+    answer = Enum.map_join(answers ++ [status: %{}], &echo/1)
+    server = start_agent("while read line && test $line = status; do\n#{answer}done")
     calls = for {request, _} <- answers, do: :gen_server.send_request(server, {request, :infinity})
 
     for {call, {_, value}} <- Enum.zip(calls, answers),
@@ -48,7 +48,7 @@ defmodule Trunkline.AgentTest do
   test "an agent that has failed or hangs is measured as not attached" do
     Process.register(self(), :telemetry_handler_table)
 
-    for script <- ["exit 1", echo(:first_round_ended) <> "read figures; read stop"] do
+    for script <- ["exit 1", echo(:first_round_ended) <> "read status; read stop"] do
       start_agent(script)
       Trunkline.await(:infinity)
       assert Trunkline.measure() == :ok
