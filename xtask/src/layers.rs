@@ -100,7 +100,7 @@ const NODE: Layers = Layers {
 };
 
 const CLUSTER: Layers = Layers {
-    root: "crates/trunkline/src/lib.rs",
+    root: "crates/cluster/src/lib.rs",
     modules: &[
         // Other nodes, and how to reach them.
         "phrases",

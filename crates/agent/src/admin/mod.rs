@@ -2,7 +2,7 @@
 //!
 //! `GET /healthz` the agent is alive · `GET /readyz` the cluster has at least `min_nodes` ·
 //! `GET /metrics` for Prometheus · `GET /api/v1/status` everything, as JSON ([`AgentStatus`]). The
-//! unix socket has the same routes without a [`Guard`]: its file mode protects them.
+//! unix socket has the same routes without a `Guard`: its file mode protects them.
 
 mod bind;
 mod guard;

@@ -177,7 +177,7 @@ impl Client {
         client
     }
 
-    /// `GET url`, with a bearer token if one is given. Checks again that [`may_carry_token`] allows
+    /// `GET url`, with a bearer token if one is given. Checks again that `may_carry_token` allows
     /// the token for this URL.
     pub async fn get(&self, url: &Url, token: Option<&SecretText>) -> Result<Reply, DiscoverError> {
         self.send(Request::get(url, token)?).await

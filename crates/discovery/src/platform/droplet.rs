@@ -23,7 +23,7 @@ pub struct Metadata {
 }
 
 impl Metadata {
-    /// Uses the service at `url`, or at [`METADATA_URL`]. Sends nothing yet.
+    /// Uses the service at `url`, or at its usual address. Sends nothing yet.
     pub fn new(url: Option<&str>) -> Result<Self, PlatformError> {
         let url = url.unwrap_or(METADATA_URL);
         Ok(Self {

@@ -36,9 +36,7 @@ pub struct NameOptions {
     pub pod_basename: Option<Basename>,
     /// Pods: what follows the `@`.
     pub pod_host: PodHost,
-    /// Droplets: the address of the metadata service. [`droplet::METADATA_URL`] if not set.
-    ///
-    /// [`droplet::METADATA_URL`]: super::droplet::METADATA_URL
+    /// Droplets: the address of the metadata service. `droplet::METADATA_URL` if not set.
     pub metadata_url: Option<String>,
     /// Machines of other clouds: how the topologies of these clouds name them.
     pub clouds: Vec<CloudHost>,
