@@ -14,6 +14,7 @@ use rustls::pki_types::PrivateKeyDer;
 use tempfile::TempDir;
 use tokio_rustls::TlsAcceptor;
 
+use crate::odd_certificates::make_version_1;
 use crate::process::run;
 
 /// An expiry year far in the future.
@@ -113,9 +114,10 @@ impl Certificates {
         self.issue_by_openssl(name, &[Path::new("-extfile"), &extensions])
     }
 
-    /// A certificate of X.509 version 1, which OpenSSL 3.0 writes when it is given no extensions.
+    /// A certificate of X.509 version 1.
     pub fn issue_version_1(&self, name: &str) -> Result<()> {
-        self.issue_by_openssl(name, &[])
+        self.issue_by_openssl(name, &[])?;
+        make_version_1(&self.path(&format!("{name}.pem")), &self.path("ca.key"))
     }
 
     fn issue_by_openssl(&self, name: &str, more: &[&Path]) -> Result<()> {

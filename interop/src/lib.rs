@@ -28,6 +28,7 @@ pub mod members;
 pub mod memory;
 pub mod mnesia;
 pub mod netns;
+pub mod odd_certificates;
 pub mod otp;
 pub mod podman;
 pub mod postgres;

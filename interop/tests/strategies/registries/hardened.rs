@@ -6,12 +6,12 @@ use std::process::Command;
 use anyhow::Result;
 use tempfile::TempDir;
 use trunkline_discovery::config::BuildCx;
+use trunkline_interop::odd_certificates::make_version_1;
 use trunkline_interop::process::run;
 
 use crate::registries::member::Member;
 
-/// A CA, a server's certificate for `agent.test`, and a client's. The latter has no extensions, so
-/// OpenSSL before 3.2 writes it as X.509 version 1.
+/// A CA, a server's certificate for `agent.test`, and a client's, which becomes X.509 version 1.
 const CERTIFICATES: &str = r#"
 key="-newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes"
 sign="openssl x509 -req -CA ca.pem -CAkey ca.key -CAcreateserial"
@@ -27,6 +27,10 @@ pub(super) fn certificates(product: &str) -> Result<(TempDir, Vec<(String, Strin
     run(Command::new("sh")
         .args(["-ec", CERTIFICATES])
         .current_dir(&folder))?;
+    make_version_1(
+        &folder.path().join("client.pem"),
+        &folder.path().join("ca.key"),
+    )?;
     let at = |file| format!("{}/{file}", folder.path().display());
     let variables = [
         ("CACERT", at("ca.pem")),

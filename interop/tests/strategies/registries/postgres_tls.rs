@@ -1,13 +1,14 @@
 //! `sslmode` and the other parameters of an address mean the same as for psql.
 
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::Result;
 use tempfile::TempDir;
 use trunkline_discovery::config::BuildCx;
 use trunkline_discovery::strategies;
+use trunkline_interop::odd_certificates::{make_expired, make_version_1};
 use trunkline_interop::process::run;
 use trunkline_interop::wait;
 
@@ -57,11 +58,10 @@ ca good 9 'basicConstraints = CA:TRUE'
 ca long_path 9 'basicConstraints = critical,CA:TRUE,pathlen:2147483647'
 ca old 9 ''
 ca only_usage 9 'keyUsage = keyCertSign'
-ca expired -1 'basicConstraints = CA:TRUE'
+ca expired 9 'basicConstraints = CA:TRUE'
 ca no_ca 9 'basicConstraints = CA:FALSE'
 ca no_signing 9 'basicConstraints = CA:TRUE\nkeyUsage = digitalSignature'
 ca no_constraints 9 'subjectKeyIdentifier = hash'
-cat expired.pem good.pem > renewed.pem
 printf 'subjectAltName = IP:127.0.0.1\nauthorityKeyIdentifier = none' > named
 issue() {
     openssl req -new $key -subj /CN=127.0.0.1 -keyout $1.key |
@@ -81,6 +81,7 @@ chown postgres . *.key
 #[test]
 fn every_sslmode_connects_exactly_when_psql_does() -> Result<()> {
     let mut db = Database::start(RECIPES)?;
+    make_version_1(&db.path("version1.pem"), &db.path("ca.key"))?;
     let plain = MODES[..4].iter();
     let plain = plain.map(|mode| db.compare("plain", &format!("sslmode={mode}")));
     assert!(plain.eq([true, true, true, false]), "a server without TLS");
@@ -120,6 +121,20 @@ fn every_sslmode_connects_exactly_when_psql_does() -> Result<()> {
 #[test]
 fn login_goes_only_where_and_how_psql_sends_it_or_there_is_a_warning() -> Result<()> {
     let mut db = Database::start(ODD_RECIPES)?;
+    for (file, key) in [
+        ("old.pem", "ca.key"),
+        ("v1.pem", "ca.key"),
+        ("v1_by_p521.pem", "p521.key"),
+    ] {
+        make_version_1(&db.path(file), &db.path(key))?;
+    }
+    make_expired(&db.path("expired.pem"), &db.path("ca.key"))?;
+    let both = [
+        fs::read(db.path("expired.pem"))?,
+        fs::read(db.path("good.pem"))?,
+    ];
+    fs::write(db.path("renewed.pem"), both.concat())?;
+
     let warnings = |db: &Database, user| connects(&db.address(user), "").unwrap();
     assert_eq!(warnings(&db, "postgres"), "", "a server without TLS");
     let (port, [closed]) = (db.port, free_ports());
@@ -240,7 +255,11 @@ impl Database {
     }
 
     fn file(&self, name: &str) -> String {
-        self.folder.path().join(name).display().to_string()
+        self.path(name).display().to_string()
+    }
+
+    fn path(&self, name: &str) -> PathBuf {
+        self.folder.path().join(name)
     }
 }
 
