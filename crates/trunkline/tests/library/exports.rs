@@ -84,7 +84,7 @@ async fn panic_of_a_blocking_export_has_its_place_and_frees_its_thread() {
         .unwrap_err()
         .to_string();
     assert!(error.contains(r#"{:panic, "boom", ""#), "{error}");
-    assert!(error.contains("tests/cluster/exports.rs:"), "{error}");
+    assert!(error.contains("tests/library/exports.rs:"), "{error}");
     call(&node, "check", term!([true])).await.unwrap();
 }
 
