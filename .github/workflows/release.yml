@@ -16,6 +16,8 @@ jobs:
       options: --privileged --init --cgroupns=host --volume /tmp
     steps:
       - uses: actions/checkout@v6
+        with:
+          fetch-depth: 0
       - uses: ./.github/actions/prepare
         with:
           cache: crates
