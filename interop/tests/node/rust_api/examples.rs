@@ -118,7 +118,7 @@ fn push_sends_what_an_endpoint_sends() {
 
 #[test]
 fn examples_are_short_and_the_readme_shows_hello() {
-    let folder = workspace::root().join("crates/cluster");
+    let folder = workspace::root().join("crates/trunkline");
     let read = |path: &str| std::fs::read_to_string(folder.join(path)).unwrap();
     let lines = |name| read(&format!("examples/{name}.rs")).lines().count();
     for name in ["worker", "client", "fleet", "bridge"] {
