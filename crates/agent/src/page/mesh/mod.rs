@@ -68,9 +68,23 @@ struct Known {
     waits_for_row: bool,
     scans: Scans,
     misses: Misses<10>,
+    answered_at: Option<Instant>,
 }
 
 impl Known {
+    /// A member that has restarted since its last answer keeps no figure of its predecessor.
+    fn answered(&mut self, uptime: Option<Duration>, now: Instant) {
+        if self
+            .answered_at
+            .zip(uptime)
+            .is_some_and(|(at, uptime)| uptime < now - at)
+        {
+            *self = Self::default();
+        }
+        self.answered_at = Some(now);
+        self.misses.answered();
+    }
+
     fn forget_links(&mut self) {
         (self.row, self.reading, self.waits_for_row) = (None, None, false);
     }
@@ -131,7 +145,9 @@ impl Round<'_> {
                 .missed(relay, Instant::now());
             return BTreeSet::new();
         };
-        self.state().known(node).misses.answered();
+        self.state()
+            .known(node)
+            .answered(sample.uptime, Instant::now());
         let is_turn = hops.is_empty() || self.state().takes_turn(node, sample.links.len());
         if is_turn && !self.read_row(&hops, node).await {
             self.state()
@@ -350,6 +366,26 @@ mod tests {
             assert_eq!(answer(&mut state, 'c', "abd"), "b");
             assert_eq!(answer(&mut state, 'd', "abc"), "");
         }
+    }
+
+    #[test]
+    fn restarted_member_loses_the_mailbox_of_its_predecessor_and_is_scanned_again() {
+        let (start, seconds) = (Instant::now(), Duration::from_secs);
+        let mailbox = Mailbox {
+            length: 120_000,
+            owner: "deaf".to_owned(),
+        };
+        let mut known = Known::default();
+        known.answered(Some(seconds(1)), start);
+        known.scans.record(Some(mailbox.clone()), 100, start);
+        known.answered(Some(seconds(3)), start + seconds(2));
+        assert_eq!(known.scans.latest(start + seconds(2)), Some(mailbox));
+
+        // The successor is older than its predecessor became.
+        let now = start + seconds(8);
+        known.answered(Some(seconds(5)), now);
+        assert_eq!(known.scans.latest(now), None);
+        assert!(known.scans.is_due(100, now));
     }
 
     #[test]
