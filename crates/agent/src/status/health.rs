@@ -14,6 +14,9 @@ pub struct Health {
     /// How long the node has left a request of the agent unanswered, in milliseconds. Null below 2
     /// s.
     pub silent_ms: Option<u64>,
+    /// Whether the agent was attached to the node, and that no longer runs.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub node_ended: bool,
     /// The node's links at the latest reading. Empty while the node is silent or the agent isn't
     /// attached.
     pub links: Links,

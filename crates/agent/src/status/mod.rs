@@ -13,7 +13,7 @@ use trunkline_discovery::platform::CookieSource;
 use trunkline_discovery::{Quota, Usage};
 use trunkline_proto::Reason;
 use trunkline_reconcile as engine;
-use trunkline_reconcile::advice::Advice;
+use trunkline_reconcile::advice::{Advice, OPEN_PORT};
 use trunkline_reconcile::evidence::{Kind, SourceId};
 use trunkline_reconcile::healing::Path;
 use trunkline_reconcile::{Alarm, PeerState, bridge, other_image};
@@ -72,6 +72,7 @@ impl AgentStatus {
             if let Some(advice) = advice.get(peer.node.as_str()).cloned() {
                 peer.reason = Some(ReasonStatus {
                     code: advice.code.to_owned(),
+                    registered: advice.cure == OPEN_PORT,
                     text: advice.text,
                     cure: advice.cure,
                     lasting: advice.is_lasting,
@@ -231,6 +232,9 @@ pub struct ReasonStatus {
     /// Whether a person has to fix it. Other failures pass by themselves.
     #[serde(default)]
     pub lasting: bool,
+    /// Whether the peer's EPMD lists it while its port is silent.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub registered: bool,
 }
 
 impl From<&Reason> for ReasonStatus {
@@ -240,6 +244,7 @@ impl From<&Reason> for ReasonStatus {
             text: reason.to_string(),
             cure: reason.cure().to_owned(),
             lasting: reason.is_lasting(),
+            registered: false,
         }
     }
 }

@@ -95,6 +95,8 @@ pub const fn cure_for_local_node(reason: &Reason) -> &'static str {
         Reason::TlsRequired => {
             "name TLS files for the agent in [node.tls]; if it can't use those of the node, the start of its log says why"
         }
+        // No firewall is between the two.
+        Reason::Closed { .. } => "look at the node's log, and start the node if it has ended",
         _ => reason.cure(),
     }
 }
