@@ -119,13 +119,18 @@ impl Browser {
         Ok(())
     }
 
+    pub(crate) fn resize(&self, width: u32, height: u32) -> Result<()> {
+        let size =
+            json!({ "width": width, "height": height, "deviceScaleFactor": 1, "mobile": false });
+        self.devtools("Emulation.setDeviceMetricsOverride", size)
+            .map(drop)
+    }
+
     /// Checks the layout at three sizes, the names for screen readers, the requests and the
     /// console.
     pub(crate) fn audit(&self) -> Result<()> {
         for width in [360, 820, 1440] {
-            let size =
-                json!({ "width": width, "height": 900, "deviceScaleFactor": 1, "mobile": false });
-            self.devtools("Emulation.setDeviceMetricsOverride", size)?;
+            self.resize(width, 900)?;
             // The page draws one part in each frame.
             self.run("for (let i = 0; i < 12; i++) await new Promise(requestAnimationFrame)")?;
             self.until(include_str!("overflow.js"), &json!([]))?;

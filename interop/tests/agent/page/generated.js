@@ -19,6 +19,7 @@ window.fetch = async () => {
       code: n === drained ? "not_registered" : "cookie_mismatch",
       text: n === 77 ? markup : "the peer has another cookie",
       cure: "give both nodes the same cookie",
+      lasting: n !== drained,
     },
   }));
   const alarm = (code, peer, text) => ({ code, peer, text, cure: "run trunkline doctor", lasted_ms: 32000 });

@@ -3,6 +3,7 @@
 mod browser;
 mod deploy;
 mod incidents;
+mod stops;
 
 use anyhow::{Context as _, Result};
 use rustix::process::Signal;
@@ -18,6 +19,9 @@ use crate::page::browser::{Browser, DOWN, ENTER, PATIENCE, RIGHT, TAB};
 
 const COOKIE: &str = "QWERTZUIOPASDFGHJKLYX";
 const PAGE: &str = "http://127.0.0.1:4370/";
+/// Their total, and whether the graph has one.
+const BROKEN_PATHS: &str = "return [document.querySelectorAll('#totals dd')[2].textContent,
+    !!document.querySelector('#graph .broken[d^=M]')]";
 
 fn name(host: &Host) -> String {
     format!("app@{}", host.private())
@@ -92,8 +96,9 @@ fn page_follows_nodes_that_are_killed_cut_off_and_come_back() -> Result<()> {
     browser.shows("#events .loss + details summary", &name(c))?;
     browser.shows("#latest", &name(c))?;
     browser.shows(&cell(a, "cannot reach", c), "")?;
-    browser.shows("#graph .broken[d^=M]", "")?;
+    browser.shows(&cell(c, "has not reported on", a), "")?;
     browser.shows("#graph .bad", &name(c))?;
+    browser.until(BROKEN_PATHS, &json!(["0", false]))?;
     browser.shows("#problems", "What to do: ")?;
     browser.audit()?;
     drop(victim);
@@ -114,6 +119,11 @@ fn page_follows_nodes_that_are_killed_cut_off_and_come_back() -> Result<()> {
 
     first.kill();
     browser.shows("#connection", "Agent lost")?;
+    let age_at_the_end = "scrollTo(0, document.body.scrollHeight);
+        const age = document.querySelector('#age');
+        return scrollY > 0 && age.getBoundingClientRect().top > 0
+            && /^Last update [1-9]\\d* s ago$/.test(age.innerText)";
+    browser.until(age_at_the_end, &json!(true))?;
     first.process().wait(PATIENCE);
     let _second = agent(a, "", &[a, b, c])?;
     browser.shows("#connection", "Live")?;
@@ -127,7 +137,10 @@ fn page_follows_nodes_that_are_killed_cut_off_and_come_back() -> Result<()> {
     });
     own.signal(Signal::KILL);
     browser.open(PAGE)?;
-    browser.shows("#verdict", "not attached")
+    browser.shows("#verdict", "This node has ended")?;
+    browser.shows("#problems", "the node has ended")?;
+    show_own_events(&browser)?;
+    browser.shows("#events", "start the node if it has ended")
 }
 
 #[test]
@@ -141,10 +154,12 @@ fn member_asks_for_the_token_once_and_the_session_only_reads() -> Result<()> {
     let settings = format!(
         "[node]\nmode = 'member'\n[admin]\nlisten = '0.0.0.0:4370'\ntoken = {{ file = {token:?} }}"
     );
-    let _agent = agent(a, &settings, &[a, b])?;
+    let mut first = agent(a, &settings, &[a, b])?;
     let (browser, url) = (Browser::start(b)?, "http://10.20.0.1:4370/");
     browser.open(url)?;
     browser.shows("#login", "Token")?;
+    let form = "return [document.title, document.querySelector('#session-end').checkVisibility()]";
+    browser.until(form, &json!(["Sign in · Trunkline", false]))?;
     browser.audit()?;
     browser.press(&format!("wrong{ENTER}"))?;
     browser.shows("#refusal", "does not accept")?;
@@ -181,7 +196,12 @@ fn member_asks_for_the_token_once_and_the_session_only_reads() -> Result<()> {
             "{args:?}: {answer}"
         );
     }
-    Ok(())
+
+    first.kill();
+    browser.shows("#verdict", "The agent does not answer")?;
+    first.process().wait(PATIENCE);
+    let _second = agent(a, &settings, &[a, b])?;
+    browser.until(form, &json!(["Sign in · Trunkline", true]))
 }
 
 #[test]
@@ -256,6 +276,7 @@ fn closed_port_behind_an_open_epmd_gets_the_advice_of_doctor_everywhere() -> Res
 
     browser.shows("#problems", "What to do: open the node's port")?;
     assert_eq!(browser.run("return window.wasEmpty")?, false);
+    browser.until(BROKEN_PATHS, &json!(["▲ 1", true]))?;
     let advice = "· open the node's port";
     browser.shows("#latest-text", advice)?;
     wait::until("the log", PATIENCE, || agent.output().find(advice));
@@ -270,6 +291,11 @@ fn page_of_200_nodes_works_by_keyboard_and_shows_markup_as_text() -> Result<()> 
     let host = &lab.host(1)?;
     let _agent = agent(host, "", &[host])?;
     let browser = Browser::start(host)?;
+    // A node that never ran has not ended.
+    browser.open(PAGE)?;
+    browser.shows("#problems", "What to do: start the node")?;
+    browser.shows("#verdict", "not attached")?;
+
     let script = json!({ "source": include_str!("generated.js") });
     browser.devtools("Page.addScriptToEvaluateOnNewDocument", script)?;
     browser.open(&format!("{PAGE}?nodes=3&twins"))?;
@@ -279,6 +305,19 @@ fn page_of_200_nodes_works_by_keyboard_and_shows_markup_as_text() -> Result<()> 
     // The widest figure of a link.
     browser.open(&format!("{PAGE}?nodes=3&links"))?;
     browser.shows("#link-figures .bad", "KiB of 128 MiB")?;
+    browser.audit()?;
+
+    let long = "storefront-checkout-01H9RK9EYO9PGMBYAKGXSHV0PH@checkout-N.storefront-headless.production.svc.cluster.local";
+    browser.open(&format!(
+        "{PAGE}?nodes=50&cookies&links&mailbox&name={long}"
+    ))?;
+    browser.shows("#verdict", "49 of 50 nodes")?;
+    browser.until(BROKEN_PATHS, &json!(["▲ 2", true]))?;
+    let node_rows = "return document.querySelectorAll('#nodes tr').length";
+    browser.until(node_rows, &json!(10))?;
+    browser.press(&format!("{TAB}{TAB}{TAB}{TAB}{ENTER}"))?;
+    browser.until(node_rows, &json!(50))?;
+    browser.shows("#nodes th", &long.replace('N', "49"))?;
     browser.audit()?;
 
     browser.open(&format!("{PAGE}?nodes=200&cookies&links&mailbox"))?;
@@ -296,17 +335,14 @@ fn page_of_200_nodes_works_by_keyboard_and_shows_markup_as_text() -> Result<()> 
     // That node is frozen, and each of the others has a bad link to it.
     browser.shows("#nodes tr:first-child", "shop@10.20.0.81")?;
     browser.press(&format!("{TAB}{TAB}wait"))?;
-    browser.until(
-        "return document.querySelectorAll('#nodes tr').length",
-        &json!(3),
-    )?;
+    browser.until(node_rows, &json!(3))?;
     // The cursor starts on the worst link.
     browser.shows(
         "#cell",
         "shop@10.20.0.1 sees shop@10.20.0.81: the link carries nothing",
     )?;
     browser.shows("#link-figures .bad", "41 s ago")?;
-    browser.press(&format!("{TAB}{TAB}{TAB}{RIGHT}"))?;
+    browser.press(&format!("{TAB}{TAB}{RIGHT}"))?;
     browser.shows("#link-figures", "5.1 KiB/s")?;
     browser.press(&format!("{DOWN}"))?;
     browser.shows("#link-figures", "only this node's links")?;
@@ -323,8 +359,7 @@ fn page_of_200_nodes_works_by_keyboard_and_shows_markup_as_text() -> Result<()> 
     assert!(refused.is_err_and(|why| why.to_string().contains("TrustedHTML")));
 
     // What a browser's own bars leave of a screen of 1366 by 768.
-    let laptop = json!({ "width": 1366, "height": 625, "deviceScaleFactor": 1, "mobile": false });
-    browser.devtools("Emulation.setDeviceMetricsOverride", laptop)?;
+    browser.resize(1366, 625)?;
     let is_on_first_screen = "return document.querySelector('#latest')
         .getBoundingClientRect().bottom + scrollY <= innerHeight";
     for nodes in [3, 5, 20] {
@@ -357,9 +392,12 @@ fn page_of_200_nodes_works_by_keyboard_and_shows_markup_as_text() -> Result<()> 
     }
 
     browser.open(&format!("{PAGE}?nodes=5&draining&membership=draining"))?;
-    browser.shows("#verdict", "4 of 4 nodes connected 2 draining")?;
+    browser.shows(
+        "#verdict",
+        "4 of 4 nodes connected 1 draining · 1 stopped as planned",
+    )?;
     browser.open(&format!("{PAGE}?nodes=5&draining"))?;
-    browser.shows("#nodes tr:last-child", "draining")?;
+    browser.shows("#nodes tr:last-child", "stopped as planned")?;
     assert_eq!(
         browser.run("return document.querySelector('#attention').hidden")?,
         true

@@ -1,10 +1,11 @@
 // Keeps the latest events, and draws the page when they or the controls change.
 
 import { byId, show } from "./dom.js";
+import { duration } from "./figures.js";
 import { drawGraph } from "./graph.js";
 import { drawMatrix } from "./matrix.js";
 import { combine } from "./model.js";
-import { drawNodes } from "./nodes.js";
+import { drawNodes, toggleAllNodes } from "./nodes.js";
 import { connect, signIn } from "./stream.js";
 import { drawSummary } from "./summary.js";
 import { drawLatestIncident, drawTimeline, toggleIncident } from "./timeline.js";
@@ -18,6 +19,8 @@ let mesh = [];
 let entries = [];
 let folded;
 let isLost = false;
+// When the latest event came, by the browser's clock.
+let heardAt;
 let shownEntries = ENTRIES_PER_PAGE;
 let isStale = false;
 let isDrawing = false;
@@ -57,8 +60,14 @@ function showConnection(text, tone) {
   show("connection", text);
   byId("connection").className = `badge ${tone}`;
   isLost = tone === "bad";
-  byId("cluster").classList.toggle("stale", isLost);
+  document.body.classList.toggle("stale", isLost);
+  showAge();
   draw();
+}
+
+function showAge() {
+  byId("age").hidden = !isLost || !status;
+  if (!byId("age").hidden) show("age", `Last update ${duration(Math.max(0, Date.now() - heardAt))} ago`);
 }
 
 const handlers = {
@@ -70,6 +79,7 @@ const handlers = {
     showConnection("Live", "good");
   },
   event(name, data) {
+    heardAt = Date.now();
     if (name === "status") status = data;
     if (name === "mesh") mesh = data;
     if (name === "incidents") folded = data;
@@ -78,7 +88,9 @@ const handlers = {
   },
   lost: () => showConnection("Agent lost, retrying", "bad"),
   unauthorized() {
+    if (status) byId("session-end").hidden = false;
     status = undefined;
+    document.title = "Sign in · Trunkline";
     showConnection("Signed out", "muted");
     byId("cluster").hidden = true;
     byId("login").hidden = false;
@@ -100,6 +112,11 @@ byId("graph").onclick = ({ target }) => {
   draw();
 };
 
+byId("all-nodes").onclick = () => {
+  toggleAllNodes();
+  draw();
+};
+
 byId("events").onclick = ({ target }) => {
   toggleIncident(target);
   draw();
@@ -116,5 +133,6 @@ byId("cluster").addEventListener("input", draw);
 addEventListener("scroll", () => (scrolledAt = performance.now()));
 addEventListener("resize", draw);
 matchMedia("(prefers-color-scheme: dark)").addEventListener("change", draw);
+setInterval(showAge, 1000);
 document.addEventListener("visibilitychange", () => connect(handlers));
 connect(handlers);

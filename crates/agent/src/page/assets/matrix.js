@@ -66,12 +66,12 @@ function drawPixels(cluster) {
 }
 
 // Names the regions above their columns, and draws signs: in all cells if there is room, otherwise above the bad ones.
-function drawMarks({ broken, bad }) {
+function drawMarks({ bad }) {
   const percent = (cells) => `${(100 * cells) / nodes.length}%`;
   const regions = [...Map.groupBy(nodes, (node) => node.region)].filter(([name]) => name);
   const reach = (MARK_PX * nodes.length) / map.clientWidth;
   const marks = [];
-  for (const { from, to } of [...broken.flatMap(([a, b]) => [{ from: a, to: b }, { from: b, to: a }]), ...bad]) {
+  for (const { from, to } of [...nodes.flatMap((from) => [...from.broken].map((to) => ({ from, to }))), ...bad]) {
     if (marks.length === MAX_MARKS) break;
     const [x, y, state] = [to.number - 0.5, from.number - 0.5, cellState(from, to)];
     const covers = (it) => it.state === state && Math.abs(it.x - x) < reach && Math.abs(it.y - y) < reach;

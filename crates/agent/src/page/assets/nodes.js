@@ -1,8 +1,10 @@
 // The table of nodes.
 
-import { byId, html, show } from "./dom.js";
+import { byId, count, html, show } from "./dom.js";
 import { UNKNOWN, bytes, duration, figure, number, toneOf } from "./figures.js";
 
+// The table starts with at most this many rows.
+const FIRST_ROWS = 10;
 const WEIGHTS = { warn: 1, bad: 2, silent: 3 };
 
 // The heading, the key in the event `mesh`, and the format.
@@ -15,12 +17,21 @@ const COLUMNS = [
   ["OTP", "otp_release", (release) => release ?? UNKNOWN],
 ];
 
+let showsAll = false;
+
+export function toggleAllNodes() {
+  showsAll = !showsAll;
+}
+
 export function drawNodes({ nodes }) {
   const [filter, key] = [byId("node-filter").value.trim().toLowerCase(), byId("order").value];
   const shown = nodes.filter((it) => [it.name, it.region, it.state, it.reason?.code].join(" ").toLowerCase().includes(filter));
   const ranks = new Map(shown.map((node) => [node, rank(node, key)]));
   shown.sort((a, b) => ranks.get(b) - ranks.get(a));
-  show("nodes", shown.length ? shown.map(nodeRow) : html("tr", {}, html("td", { class: "muted" }, "No node matches.")));
+  const rows = (showsAll ? shown : shown.slice(0, FIRST_ROWS)).map(nodeRow);
+  show("nodes", rows.length ? rows : html("tr", {}, html("td", { class: "muted" }, "No node matches.")));
+  byId("all-nodes").hidden = shown.length <= FIRST_ROWS;
+  show("all-nodes", showsAll ? `Show the first ${FIRST_ROWS}` : `Show all ${count(shown.length, "node")}`);
 }
 
 // Higher ranks come first, and unknown values last.

@@ -8,6 +8,8 @@ import { BAD_STATES, CELLS } from "./signs.js";
 // A node with more bad links of one state gets one line for all of them.
 const MAX_LINKS_OF_NODE = 2;
 const MAX_LINK_PROBLEMS = 100;
+// The headline counts the nodes in these states.
+const PLANNED_STATES = ["draining", "stopped as planned", "left"];
 
 const BROKEN_PATH = {
   text: "both nodes run, but they cannot connect to each other",
@@ -26,7 +28,7 @@ const FIGURE_PROBLEMS = {
 export function drawSummary(cluster, isLost) {
   const [verdict, ...remarks] = isLost ? ["The agent does not answer", "what follows is out of date"] : headline(cluster);
   document.title = `${verdict} · Trunkline`;
-  show("verdict", html("span", { class: isLost || cluster.isBlind ? "bad" : "" }, verdict), " ",
+  show("verdict", html("span", { class: isLost || (cluster.isBlind && cluster.own.tone !== "planned") ? "bad" : "" }, verdict), " ",
     html("small", {}, remarks.filter(Boolean).join(" · ")));
   show("own", cluster.own.name);
   show("totals", terms(totals(cluster)));
@@ -39,16 +41,22 @@ function headline({ status, nodes, own, isBlind }) {
   const silence = status.health?.silent_ms;
   const isCutOff = status.health?.alarms?.some((it) => it.code === "address_gone");
   if (isCutOff) return ["The node's address is gone from this host"];
+  const unknown = "the state of the cluster is unknown";
+  if (own.state === "stopped as planned") return ["This node has stopped as planned", unknown];
+  if (own.state === "ended") return ["This node has ended", unknown];
   if (!status.node.attached) return ["The agent is not attached to its node"];
-  if (isBlind) return [silence ? `The node does not answer (${duration(silence)})` : "Waiting for the node", "the state of the cluster is unknown"];
+  if (isBlind) return [silence ? `The node does not answer (${duration(silence)})` : "Waiting for the node", unknown];
   if (own.state === "left") return ["This node has left the cluster", "trunkline join brings it back"];
   const among = (test) => nodes.filter(test).length;
-  const [silent, draining] = [among((it) => it.state === "no answer"), among((it) => it.isPlanned)];
+  const remark = (state, words) => {
+    const n = among((it) => it.state === state);
+    return n && `${n} ${words}`;
+  };
   return [
     `${among((it) => it.up)} of ${count(among((it) => it.up || !it.isPlanned), "node")} connected`,
     status.health?.alarms?.some((it) => it.code === "global_disagrees") && "they disagree about global names",
-    silent && `${silent} not answering`,
-    draining && `${draining} draining`,
+    remark("no answer", "not answering"),
+    ...PLANNED_STATES.map((state) => remark(state, state)),
   ];
 }
 
