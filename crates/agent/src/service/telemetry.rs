@@ -1,6 +1,7 @@
 //! What the Elixir package passes on to `:telemetry`.
 
 use std::collections::BTreeMap;
+use std::sync::atomic::Ordering;
 
 use serde::Serialize;
 use trunkline_cluster::ClusterEvent;
@@ -18,6 +19,7 @@ pub struct Figures {
     peers_connected: usize,
     peers_away_as_planned: usize,
     peers_absent: usize,
+    peers_wanted: usize,
     hosts_silent: usize,
     sources_failing: usize,
     sources_empty: usize,
@@ -42,16 +44,20 @@ impl Figures {
         let empty = topologies
             .iter()
             .filter(|it| it.alarm == Some(Alarm::Empty));
+        let health = agent.view.health();
+        let min_nodes = agent.view.status.min_nodes.load(Ordering::Relaxed);
+        let unless_alone = usize::from(!status.is_listed_alone(&health));
         Self {
             attached: status.node.attached.into(),
             peers_listed: connected.len() + away.len(),
             peers_connected: connected.len(),
             peers_away_as_planned: planned,
             peers_absent: away.len() - planned,
-            hosts_silent: agent.view.left_out().iter().filter(|it| it.silent).count(),
+            peers_wanted: min_nodes.saturating_sub(1).max(unless_alone),
+            hosts_silent: health.left_out.iter().filter(|it| it.silent).count(),
             sources_failing: sources.filter(|it| !is_up(it)).count(),
             sources_empty: empty.map(|it| it.sources.len()).sum(),
-            alarms: agent.view.health.alarms.active().len(),
+            alarms: health.alarms.len(),
         }
     }
 }

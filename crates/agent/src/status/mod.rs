@@ -1,6 +1,7 @@
 //! The JSON of `/api/v1/status`. These types are a public interface, separate from the engine's own
 //! types. Later versions may add keys, so readers must ignore unknown ones.
 
+mod alone;
 pub(crate) mod health;
 mod held_back;
 pub(crate) mod way;

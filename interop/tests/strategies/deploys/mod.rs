@@ -188,19 +188,20 @@ impl Replica {
         self.host.firewall(&["drop"])
     }
 
-    /// Runs the block of `doctor`'s page that has `flag`, with two peers as its N.
-    fn gate(&self, flag: &str) -> Result<()> {
+    /// Runs the block of `doctor`'s page that has `flag`, with two peers as its N. Returns its output.
+    fn gate(&self, flag: &str) -> Result<String> {
         let page = fs::read_to_string(workspace::root().join("docs/commands/doctor.md"))?;
         let mut blocks = page.split("```").filter_map(|it| it.strip_prefix("sh\n"));
         let line = blocks
             .find(|it| it.contains(flag))
             .unwrap()
-            .replace(" N", " 2");
+            .replace(" N", " 2")
+            .replace("/app/", "$PWD/app/");
         // The time-out is for a busy machine.
-        let script = format!("PATH=$PWD/app/bin:$PATH; {} --timeout=60s", line.trim());
+        let script = format!("{} --timeout=60s", line.trim());
         let said = self.host.run("sh", &["-c", &format!("{script} 2>&1")])?;
         ensure!(!said.contains("waiting for EPMD"), "{said}");
-        Ok(())
+        Ok(said)
     }
 
     /// Empty while the agent doesn't answer.

@@ -1,5 +1,6 @@
 //! The lines for `:telemetry` in `docs/guides/alarms.md`. `fly.rs` runs them through a new image.
 
+use std::fs;
 use std::path::PathBuf;
 use std::thread;
 use std::time::Duration;
@@ -91,6 +92,30 @@ fn lone_node_without_figures_or_with_healthy_ones_fires_an_alert() -> Result<()>
         node.seen_at_start();
         app.reports.until_alerts(&node, figure, LASTING, &[alert]);
     }
+    Ok(())
+}
+
+/// As when Fly's auto-stop has left one machine.
+#[test]
+fn only_listed_node_fires_no_alert_unless_min_nodes_wants_more() -> Result<()> {
+    let mut app = App::new(1)?;
+    app.list(&[1])?;
+    let learn = r#"[{Trunkline, query: "web.internal", node_basename: "learn"}]"#;
+    let turn = Turn::of(1)?;
+    let node = app.start(1, &[("CHILDREN", learn.to_owned())])?;
+    node.seen_at_start();
+    drop(turn);
+    app.reports
+        .until_alerts(&node, "peers_wanted: 0", LASTING, &[]);
+    let said = node.gate("--first-round")?;
+    let has_cause = said.contains("its source lists only this node");
+    assert!(has_cause && !said.contains("name both"), "{said}");
+
+    let file = node.host.dir().join("trunkline.toml");
+    fs::write(file, "[admin]\nmin_nodes = 2\n")?;
+    node.host.run("app/bin/trunkline", &["reload"])?;
+    app.reports
+        .until_alerts(&node, "peers_wanted: 1", LASTING, &[TOO_SMALL]);
     Ok(())
 }
 

@@ -26,6 +26,10 @@ pub(super) fn cause<'a>(node: &NodeName, exam: &'a Examination) -> Option<Cause<
     }
     match exam.agents.iter().find(|agent| agent.node == *node) {
         Some(agent) if !agent.status.node.attached => None,
+        Some(agent) if agent.status.is_listed_alone(&agent.health) => Some(Cause {
+            text: "its source lists only this node".to_owned(),
+            fix: "start another node, or find out why the source omits it: trunkline discover",
+        }),
         Some(agent) => of_topologies(node, &agent.status.topologies),
         None => wanted?.off.map(of_off),
     }
