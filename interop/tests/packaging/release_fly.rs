@@ -14,6 +14,7 @@ use crate::release_singleton::{STARTS, renamed};
 
 const README: &str = "README.md";
 const FLY: &str = "docs/guides/fly.md";
+const DOCTOR: &str = "docs/commands/doctor.md";
 const SINGLETONS: &str = "docs/guides/singletons.md";
 
 const IMAGES: [&str; 3] = ["01K0000001", "01K0000002", "01K0000003"];
@@ -80,6 +81,13 @@ fn readmes_lines_keep_one_singleton_and_each_broadcast_through_two_deploys() -> 
     let (program, verb) = typed.trim_start_matches("/app/").split_once(' ').unwrap();
     let said = run(new.app.command(&new.app.root.join(program)).arg(verb))?;
     assert!(said.contains("1 of 1 peers connected"), "{said}");
+
+    // The check after a deploy runs in a shell that lacks the node's variables.
+    for flag in ["--first-round", "--min-peers"] {
+        let typed = block(DOCTOR, flag).replace("/app", &new.app.root.to_string_lossy());
+        let mut shell = new.app.host.command("sh");
+        run(shell.args(["-c", &typed.replace(" N", " 1")]))?;
+    }
     Ok(())
 }
 

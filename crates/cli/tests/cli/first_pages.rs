@@ -133,7 +133,8 @@ fn path_of_the_command_in_a_release_has_this_version() {
         .flat_map(|it| pages(&root().join(it)))
         .chain([root().join("README.md")])
     {
-        let text = read(&page);
+        // The check after a deploy puts the folder on the PATH.
+        let text = read(&page).replace("/priv:", "/priv/trunkline:");
         let rests = text.split("lib/trunkline").skip(1);
         let paths = rests.filter_map(|rest| rest.split_whitespace().next());
         // The folder in `_build` has no version.
