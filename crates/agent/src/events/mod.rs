@@ -38,7 +38,7 @@ pub use self::exchange::{Reply, Unasked, ask};
 pub use self::file::{without_our_state_folder, xdg_state_folder};
 pub use self::fold::{Deploys, Event, Incident};
 pub use self::merge::Merged;
-pub(crate) use self::store::Store;
+pub(crate) use self::store::{Cursor, Store};
 pub use self::stored::Stored;
 use crate::health::LiveHealth;
 use crate::state::LocalNode;

@@ -25,6 +25,10 @@ pub(super) const UNFINISHED: &str = "unfinished";
 /// The same when it had begun to stop, and nothing more is known. Older agents record no code.
 pub(super) const STOPPING: &str = "stopping";
 
+/// The `code` of a note which says that a source's answers no longer have the note in an earlier
+/// line. Its text ends with that line.
+pub(super) const NOTE_OVER: &str = "note_over";
+
 /// What a record is about.
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,

@@ -1,17 +1,18 @@
 //! The records of this agent, in bounded memory.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use serde::Serialize;
 
 use super::now_ms;
-use super::record::{Kind, Record, fitting};
+use super::record::{Kind, NOTE_OVER, Record, fitting};
 use crate::status::health::Loss;
 
 const DAY_MS: u64 = 24 * 60 * 60 * 1000;
 /// Above this size the oldest records are dropped.
 const MAX_BYTES: usize = 4 << 20;
-/// The most entries in one event `timeline`.
+/// The most entries of this run in one event `timeline`.
 const BATCH: usize = 256;
 /// The status has the last loss of at most this many peers.
 const MAX_LOSSES: usize = 256;
@@ -46,7 +47,54 @@ struct Line<'a> {
     at_ms: u64,
     kind: &'static str,
     warning: bool,
-    text: &'a str,
+    text: Cow<'a, str>,
+}
+
+impl<'a> Line<'a> {
+    fn new(record: &'a Record, kind: &'static str) -> Self {
+        Self {
+            at_ms: record.at_ms,
+            kind,
+            warning: record.warning,
+            text: Cow::Borrowed(&record.text),
+        }
+    }
+
+    /// The line that an earlier run showed for `record`. The file has the links of listed peers as
+    /// records of their own, in place of their lines.
+    fn of_earlier_run(record: &'a Record) -> Option<Self> {
+        let Record { peer, text, .. } = record;
+        let is_listed = record.listed.is_none() || record.is_about_member();
+        Some(match record.event {
+            Kind::LinkUp | Kind::LinkFound if is_listed => Self {
+                text: format!("connected · {peer}").into(),
+                ..Self::new(record, "join")
+            },
+            Kind::LinkDown if is_listed => Self {
+                warning: !record.planned,
+                text: format!("connection lost: {text} · {peer}").into(),
+                ..Self::new(record, "loss")
+            },
+            Kind::LinkDown => return None,
+            Kind::Attached => Self::new(record, "join"),
+            Kind::Detached => Self::new(record, "loss"),
+            _ if text.is_empty() || *record.code == *NOTE_OVER => return None,
+            _ if *record.code == *"source" => Self::new(record, "source"),
+            _ => Self::new(record, "other"),
+        })
+    }
+
+    const fn is_recent(&self, now_ms: u64) -> bool {
+        now_ms.saturating_sub(self.at_ms) <= DAY_MS
+    }
+}
+
+/// How much of the timeline a reader has.
+#[derive(Debug, Default)]
+pub(crate) struct Cursor {
+    has_earlier_runs: bool,
+    /// The number of the next record of this run.
+    next: u64,
 }
 
 #[derive(Debug)]
@@ -113,20 +161,25 @@ impl Store {
         entries.filter(|it| it.readers.shared).map(|it| &it.record)
     }
 
-    /// The last day's lines of the log from number `next` on, as a JSON array. Advances `next`.
-    pub(crate) fn timeline(&self, next: &mut u64, now_ms: u64) -> Option<String> {
-        let unsent = self.entries_from(*next).iter();
+    /// The last day's lines of the log after `cursor`, as a JSON array. Advances `cursor`.
+    ///
+    /// Those of earlier runs come at once, and late if the file is slow to open.
+    pub(crate) fn timeline(&self, cursor: &mut Cursor, now_ms: u64) -> Option<String> {
+        let mut batch = Vec::new();
+        let earlier = &self.entries[..self.entries.partition_point(|it| it.number == 0)];
+        if !earlier.is_empty() && !std::mem::replace(&mut cursor.has_earlier_runs, true) {
+            let lines = earlier
+                .iter()
+                .filter_map(|it| Line::of_earlier_run(&it.record));
+            batch.extend(lines.filter(|it| it.is_recent(now_ms)));
+        }
+
+        let unsent = self.entries_from(cursor.next.max(1)).iter();
         let lines = unsent.filter_map(|entry| {
-            *next = entry.number + 1;
-            let line = Line {
-                at_ms: entry.record.at_ms,
-                kind: entry.readers.timeline?,
-                warning: entry.record.warning,
-                text: &entry.record.text,
-            };
-            (now_ms.saturating_sub(line.at_ms) <= DAY_MS).then_some(line)
+            cursor.next = entry.number + 1;
+            Some(Line::new(&entry.record, entry.readers.timeline?))
         });
-        let batch: Vec<_> = lines.take(BATCH).collect();
+        batch.extend(lines.filter(|it| it.is_recent(now_ms)).take(BATCH));
         batch.first()?;
         serde_json::to_string(&batch).ok()
     }
@@ -182,8 +235,8 @@ mod tests {
     }
 
     fn sent(store: &Store, now_ms: u64) -> usize {
-        let mut next = 0;
-        let batches = std::iter::from_fn(|| store.timeline(&mut next, now_ms));
+        let mut cursor = Cursor::default();
+        let batches = std::iter::from_fn(|| store.timeline(&mut cursor, now_ms));
         batches.map(|batch| batch.matches("at_ms").count()).sum()
     }
 
@@ -204,6 +257,37 @@ mod tests {
         assert_eq!(sent(&store, DAY_MS + 1), 23 * 400);
         assert_eq!(store.shared(0).count(), 2);
         assert_eq!(store.shared(1).count(), 1);
+    }
+
+    #[test]
+    fn timeline_has_the_losses_of_earlier_runs_also_if_the_file_opens_late() {
+        let (mut store, mut cursor) = (Store::default(), Cursor::default());
+        store.push(Record::new(DAY_MS, Kind::Log), LINE);
+        assert!(store.timeline(&mut cursor, DAY_MS).is_some());
+
+        let lost = |at_ms, planned, listed| Record {
+            text: "connection_closed".into(),
+            planned,
+            listed: Some(listed),
+            ..link(at_ms, Kind::LinkDown, "c@h")
+        };
+        store.prepend(vec![
+            lost(0, false, true),
+            Record::new(1, Kind::AgentStarted),
+            lost(2, false, true),
+            link(3, Kind::LinkUp, "c@h"),
+            lost(4, true, true),
+            lost(5, false, false),
+        ]);
+        let lines = store.timeline(&mut cursor, DAY_MS + 1).unwrap();
+        let text = "connection lost: connection_closed · c@h";
+        let expected = serde_json::json!([
+            { "at_ms": 2, "kind": "loss", "warning": true, "text": text },
+            { "at_ms": 3, "kind": "join", "warning": false, "text": "connected · c@h" },
+            { "at_ms": 4, "kind": "loss", "warning": false, "text": text },
+        ]);
+        assert_eq!(lines.parse::<serde_json::Value>().unwrap(), expected);
+        assert_eq!(store.timeline(&mut cursor, DAY_MS + 1), None);
     }
 
     #[test]

@@ -24,7 +24,7 @@ use tokio::time::{Instant, sleep, sleep_until};
 use tokio_util::sync::CancellationToken;
 use trunkline_cluster::Sampler;
 
-use crate::events::{Store, now_ms};
+use crate::events::{Cursor, Store, now_ms};
 use crate::view::LiveView;
 
 /// The pause between two events `status`, and the shortest one between two events `mesh`.
@@ -102,7 +102,7 @@ struct Subscriber {
     store: watch::Receiver<Store>,
     mesh: watch::Receiver<Bytes>,
     incidents: watch::Receiver<Bytes>,
-    next_entry: u64,
+    cursor: Cursor,
     next_status: Instant,
 }
 
@@ -112,7 +112,7 @@ impl Subscriber {
             let batch = self
                 .store
                 .borrow_and_update()
-                .timeline(&mut self.next_entry, now_ms());
+                .timeline(&mut self.cursor, now_ms());
             if let Some(batch) = batch {
                 return Some(event("timeline", &batch));
             }
@@ -120,7 +120,9 @@ impl Subscriber {
                 () = self.feed.stop.cancelled() => return None,
                 () = sleep_until(self.next_status) => {
                     self.next_status = Instant::now() + INTERVAL;
-                    return Some(json_event("status", &self.feed.view.full_status()));
+                    let clock = event("clock", &now_ms().to_string());
+                    let status = json_event("status", &self.feed.view.full_status());
+                    return Some([clock, status].concat().into());
                 }
                 _ = self.mesh.changed() => return Some(self.mesh.borrow_and_update().clone()),
                 _ = self.incidents.changed() => return Some(self.incidents.borrow_and_update().clone()),
@@ -144,7 +146,7 @@ async fn open(State(feed): State<Arc<Feed>>) -> impl IntoResponse {
         mesh,
         incidents,
         feed,
-        next_entry: 0,
+        cursor: Cursor::default(),
         next_status: Instant::now(),
     };
     let events = stream::unfold(subscriber, |mut subscriber| async move {

@@ -1,15 +1,15 @@
-//! What the page shows while something is wrong in a connected cluster.
+//! What the page shows while something is wrong, and afterwards.
 
 use anyhow::Result;
 use rustix::process::Signal;
 use serde_json::json;
 use trunkline_interop::agent::Place;
 use trunkline_interop::netns::Lab;
-use trunkline_interop::otp::Release;
+use trunkline_interop::otp::{Otp, Release};
 use trunkline_interop::wait;
 
 use super::browser::{Browser, PATIENCE};
-use super::{COOKIE, PAGE, agent, cell, name, node};
+use super::{COOKIE, PAGE, agent, cell, name, node, show_own_events};
 
 #[test]
 fn page_shows_a_long_mailbox_a_flooded_link_a_frozen_node_and_a_leave() -> Result<()> {
@@ -68,4 +68,45 @@ fn page_shows_a_long_mailbox_a_flooded_link_a_frozen_node_and_a_leave() -> Resul
         "return document.querySelector('#attention').hidden",
         &json!(true),
     )
+}
+
+#[test]
+fn latest_incident_names_both_sides_and_ends_and_losses_are_counted() -> Result<()> {
+    let lab = Lab::new()?;
+    let [a, c] = &[lab.host(1)?, lab.host(3)?];
+    let own = node(a)?;
+    let refusing = Otp::on(c, &name(c), "ANOTHERCOOKIE", &["+S", "1"])?;
+    let mut first = agent(a, "", &[a, c])?;
+    let browser = Browser::start(a)?;
+    let slow_clock = "{ const now = Date.now; Date.now = () => now() - 600000; }";
+    let script = json!({ "source": slow_clock });
+    browser.devtools("Page.addScriptToEvaluateOnNewDocument", script)?;
+    browser.open(PAGE)?;
+
+    let refused = format!("{} cannot connect to {} (cookie", name(a), name(c));
+    browser.shows("#latest-text", &refused)?;
+    browser.shows("#latest-text", "give both nodes the same cookie")?;
+    let is_ageing = "return / [1-9]\\d* s ago/.test(document.querySelector('#latest').innerText)";
+    browser.until(is_ageing, &json!(true))?;
+
+    drop(refusing);
+    let peer = node(c)?;
+    browser.shows("#events", "the cookies differ; back after ")?;
+    browser.shows("#latest-time", " · over")?;
+    let has_order = "return document.querySelector('#latest-text').innerText.includes(' · ')";
+    assert_eq!(browser.run(has_order)?, false);
+
+    peer.signal(Signal::KILL);
+    browser.shows("#lanes", "Losses 1")?;
+    first.process().signal(Signal::TERM);
+    browser.shows("#connection", "Agent lost")?;
+    first.process().wait(PATIENCE);
+    let _second = agent(a, "", &[a, c])?;
+    browser.shows("#events", &format!("the agent of {} stopped", name(a)))?;
+
+    own.signal(Signal::KILL);
+    browser.shows("#events", &format!("{} has ended", name(a)))?;
+    browser.shows("#lanes", "Losses 2")?;
+    show_own_events(&browser)?;
+    browser.shows("#events", "connection lost: connection_closed")
 }

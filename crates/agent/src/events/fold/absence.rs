@@ -1,7 +1,12 @@
 //! The time from the loss of a node's links to its return.
 
+use std::collections::BTreeSet;
+
+use super::end::End;
+use super::faults::forgotten;
 use super::losses::Loss;
-use super::{All, Draft, SKEW, Seen, words};
+use super::rest::WAKING;
+use super::{All, Draft, SKEW, Seen, stops, words};
 use crate::events::record::Kind;
 
 /// An agent records the end of its node within this time of the peers' `nodedown`.
@@ -25,7 +30,10 @@ pub(super) struct Absence<'a> {
 impl<'a> Absence<'a> {
     /// The absence that began `at` with these losses of `node`.
     pub(super) fn of(node: &'a str, at: u64, losses: &[Loss<'a>], all: All<'a>) -> Self {
-        let back = losses.iter().filter_map(Loss::back).min();
+        Self::new(node, at, losses.iter().filter_map(Loss::back).min(), all)
+    }
+
+    fn new(node: &'a str, at: u64, back: Option<u64>, all: All<'a>) -> Self {
         let until = back.unwrap_or(u64::MAX).min(at + AFTERMATH);
         let near = all.during(at.saturating_sub(SAME_END)..=until + RETURN);
         let own: Vec<_> = near.filter(|seen| seen.node == node).collect();
@@ -42,7 +50,7 @@ impl<'a> Absence<'a> {
     }
 
     /// Says whether the node is back, and adds the records of its end and its return.
-    pub(super) fn conclude(self, draft: &mut Draft<'a>) {
+    pub(super) fn conclude(self, draft: &mut Draft<'a>, all: All<'a>) {
         let at = draft.at;
         let back = self.back;
         match back.map(|back| words::time(back.saturating_sub(at))) {
@@ -54,7 +62,13 @@ impl<'a> Absence<'a> {
             None if draft.warning => draft.text += "; not back",
             None => {}
         }
-        (draft.subject, draft.whole_at) = (Some(self.node), back);
+        (draft.subject, draft.end) = (Some(self.node), back.map_or(End::Open, End::Whole));
+        if back.is_none()
+            && draft.warning
+            && let Some(line) = all.since(at).find(|it| forgotten(*it) == Some(self.node))
+        {
+            draft.conclude((End::Over(line.at), ", and no longer listed".to_owned()));
+        }
         let follows = |seen: &&Seen<'_>| match seen.record.event {
             Kind::Detached | Kind::Crashed | Kind::AgentStopped => seen.at <= self.until,
             // After a restart within `SKEW`, the node's own records of its links are not paired
@@ -66,4 +80,64 @@ impl<'a> Absence<'a> {
         };
         draft.explained.extend(self.own.iter().filter(follows));
     }
+}
+
+/// The ends of nodes that only their own agents recorded. While its node is down, an agent can't
+/// ask the others.
+pub(super) fn unwitnessed<'a>(all: All<'a>, unused: &[Seen<'a>]) -> Vec<Draft<'a>> {
+    let mut drafts = Vec::new();
+    let mut explained = BTreeSet::new();
+    for &end in unused {
+        if !explained.contains(&end.index)
+            && let Some(draft) = own_end(end, all)
+        {
+            explained.extend(draft.explained.iter().map(|it| it.index));
+            drafts.push(draft);
+        }
+    }
+    drafts
+}
+
+fn own_end<'a>(end: Seen<'a>, all: All<'a>) -> Option<Draft<'a>> {
+    let node = end.node;
+    let is_closed = end.is_closed() && !end.record.planned && was_attached(end, all);
+    if !is_closed && !end.is(Kind::Crashed) {
+        return None;
+    }
+    let mut later = all.0[end.index..].iter();
+    let back = later.find(|it| it.node == node && it.is(Kind::Attached));
+    let back = back.map(|it| it.at);
+    let absence = Absence::new(node, end.at, back, all);
+    let is_crash =
+        |it: &&Seen<'_>| it.is(Kind::Crashed) && (end.at..=absence.until).contains(&it.at);
+    let crash = absence.own.iter().find(is_crash);
+    // The node has only closed the agent's connection.
+    if crash.is_none() && back == Some(absence.until) && !absence.is_restarted {
+        return None;
+    }
+
+    let unexplained = || {
+        (
+            "ended",
+            format!("{node} has ended: it crashed or was stopped"),
+        )
+    };
+    let (cause, text) = stops::describe(node, crash, false, &[]).unwrap_or_else(unexplained);
+    let mut draft = Draft {
+        warning: true,
+        text,
+        settled: end.at + WAKING,
+        core: vec![end],
+        ..Draft::new(end.at, "loss", cause, End::Open)
+    };
+    absence.conclude(&mut draft, all);
+    Some(draft)
+}
+
+/// Whether the agent had reached its node before `end`. If that is older than the records, it had.
+fn was_attached(end: Seen<'_>, all: All<'_>) -> bool {
+    let changes = [Kind::AgentStarted, Kind::Attached, Kind::Detached];
+    let mut earlier = all.0[..end.index].iter();
+    let last = earlier.rfind(|it| it.node == end.node && changes.contains(&it.record.event));
+    last.is_none_or(|it| it.is(Kind::Attached))
 }

@@ -7,6 +7,8 @@
 use std::collections::BTreeSet;
 
 use super::absence::{AFTERMATH, Absence, SAME_END};
+use super::end::End;
+use super::faults::forgotten;
 use super::losses::{CASCADE, Loss};
 use super::{All, Draft, SKEW, Seen, silence, stops, words};
 use crate::events::record::{CLOSED, DISCONNECT, Kind};
@@ -45,7 +47,12 @@ pub(super) fn explain<'a>(mut losses: Vec<Loss<'a>>, all: All<'a>) -> Vec<Draft<
 pub(super) fn add_cuts<'a>(cause: &mut Draft<'a>, cuts: &[Loss<'a>], all: All<'a>) {
     let cuts = draft("", consequence(&Vec::from_iter(cuts)), cuts, all);
     cause.text += &cuts.text;
-    (cause.warning, cause.whole_at) = (true, cuts.whole_at);
+    // A node that went as planned need not come back.
+    cause.end = match cause.warning {
+        true => cause.end.and(cuts.end),
+        false => cuts.end,
+    };
+    cause.warning = true;
     cause.settled = cause.settled.max(cuts.settled);
     cause.core.extend(cuts.core);
     cause.explained.extend(cuts.explained);
@@ -59,13 +66,14 @@ pub(super) fn draft<'a>(
     all: All<'a>,
 ) -> Draft<'a> {
     let mut draft = bare_draft(cause, text, losses, all);
-    draft.text += &outcome(&mut draft.whole_at, draft.at, losses.iter());
-    if let Some(at) = draft.whole_at {
+    draft.conclude(outcome(draft.at, losses.iter(), all));
+    if let Some(at) = draft.end.whole_at() {
         draft.settled = draft.settled.min(at + CASCADE);
     }
     draft
 }
 
+/// As [`draft`], for a caller that tells the end itself.
 pub(super) fn bare_draft<'a>(
     cause: &'static str,
     text: String,
@@ -83,34 +91,65 @@ pub(super) fn bare_draft<'a>(
     // Further time-outs of the same fault come within a quarter of the tick time.
     let settled = |it: &Loss<'_>| it.at() + it.tick().map_or(0, |tick| tick / 4) + PATIENCE;
     Draft {
-        at,
-        kind: "loss",
-        cause,
         warning: true,
         text,
         settled: losses.iter().map(settled).max().unwrap_or(at),
         core: losses.iter().flat_map(Loss::ends).collect(),
         explained: ups.chain(dials).collect(),
-        ..Draft::default()
+        ..Draft::new(
+            at,
+            "loss",
+            cause,
+            whole_at(losses.iter()).map_or(End::Open, End::Whole),
+        )
     }
 }
 
-/// Says whether the links came back, and sets when.
+/// When the last of the links was back.
+fn whole_at<'a: 'b, 'b>(mut losses: impl Iterator<Item = &'b Loss<'a>>) -> Option<u64> {
+    losses.try_fold(0, |at, it| Some(it.back()?.max(at)))
+}
+
+/// The end of links that fell `at`, and the clause that tells it. A link to a node that is no longer
+/// listed is not expected back.
 pub(super) fn outcome<'a: 'b, 'b>(
-    whole_at: &mut Option<u64>,
     at: u64,
-    losses: impl Iterator<Item = &'b Loss<'a>>,
-) -> String {
-    let backs: Vec<_> = losses.map(Loss::back).collect();
-    match backs.iter().filter(|it| it.is_none()).count() {
-        0 => {
-            let back = backs.into_iter().flatten().fold(at, u64::max);
-            *whole_at = Some(back);
-            format!("; whole again after {}", words::time(back - at))
-        }
-        1 => "; 1 link is not back".to_owned(),
-        missing => format!("; {missing} links are not back"),
+    losses: impl Iterator<Item = &'b Loss<'a>> + Clone,
+    all: All<'a>,
+) -> (End, String) {
+    if let Some(back) = whole_at(losses.clone()) {
+        return whole_again(at, back);
     }
+
+    let missing = losses.clone().filter(|it| it.back().is_none());
+    let text = match missing.clone().count() {
+        1 => "; 1 link is not back".to_owned(),
+        count => format!("; {count} links are not back"),
+    };
+    let given_up = |loss: &Loss<'_>| {
+        let mut lines = all.since(loss.at()).filter(|it| loss.has(it.node));
+        lines.find_map(|it| Some((forgotten(it).filter(|node| loss.has(node))?, it.at)))
+    };
+    let Some(gone) = missing.map(given_up).collect::<Option<Vec<_>>>() else {
+        return (End::Open, text);
+    };
+    let times = gone.iter().map(|(_, at)| *at);
+    let over = times
+        .chain(losses.filter_map(Loss::back))
+        .fold(at, u64::max);
+    let nodes = words::nodes(gone.iter().map(|(node, _)| *node));
+    (
+        End::Over(over),
+        format!("{text}, and no source lists {nodes} any more"),
+    )
+}
+
+pub(super) fn whole_again(at: u64, back: u64) -> (End, String) {
+    let time = words::time(back.saturating_sub(at));
+    (
+        End::Whole(back.max(at)),
+        format!("; whole again after {time}"),
+    )
 }
 
 /// Whether all of them look like the work of `global`.
@@ -137,11 +176,10 @@ fn saw_it_close(node: &str, loss: &Loss<'_>) -> bool {
 
 /// Whether `end` is the record in which an agent saw its node end, and that ended this link.
 fn is_ended_by(end: Seen<'_>, loss: &Loss<'_>, all: All<'_>) -> bool {
-    let is_closed = end.is(Kind::Detached) && *end.record.code == *"closed";
     let is_alive =
         |it: Seen<'_>| it.node == end.node && (it.is(Kind::Attached) || it.is(Kind::LinkUp));
     let (from, to) = (end.at.min(loss.at()), end.at.max(loss.at()));
-    (is_closed || end.is(Kind::Crashed))
+    (end.is_closed() || end.is(Kind::Crashed))
         && loss.has(end.node)
         && to - from <= SAME_END
         && !saw_it_close(end.node, loss)
@@ -251,7 +289,7 @@ fn gone<'a>(node: &'a str, losses: &[Loss<'a>], all: All<'a>) -> Draft<'a> {
     };
     draft.warning = !matches!(draft.cause, "planned" | "guest_left");
     draft.explained.extend(exits);
-    absence.conclude(&mut draft);
+    absence.conclude(&mut draft, all);
     draft
 }
 
@@ -276,8 +314,7 @@ fn unlisted_arrival<'a>(losses: &[Loss<'a>], all: All<'a>) -> Option<Seen<'a>> {
 /// Whether the link of `came` ended just after `losses` were back. The agents can restore the mesh
 /// before `global` cuts that link, and the cut is then in a burst of its own.
 fn is_cut_late(came: Seen<'_>, losses: &[Loss<'_>], all: All<'_>) -> bool {
-    let whole_at = losses.iter().try_fold(0, |at, it| Some(it.back()?.max(at)));
-    let (Some(whole_at), Some(last)) = (whole_at, losses.last()) else {
+    let (Some(whole_at), Some(last)) = (whole_at(losses.iter()), losses.last()) else {
         return false;
     };
     all.during(whole_at..=last.at() + CASCADE).any(|it| {
@@ -306,7 +343,7 @@ fn torn_by_unlisted<'a>(came: Seen<'a>, losses: &[Loss<'a>], all: All<'a>) -> Dr
         words::nodes(ups.iter().map(|it| it.node)),
         words::time(draft.at.saturating_sub(came.at)),
     );
-    draft.text += &outcome(&mut draft.whole_at, draft.at, others.into_iter());
+    draft.conclude(outcome(draft.at, others.into_iter(), all));
     draft.explained.extend(ups);
     draft
 }

@@ -7,6 +7,7 @@
 use trunkline_cluster::phrases::{DUPLICATE, DUPLICATE_OVER};
 
 use super::causes::{bare_draft, outcome};
+use super::end::End;
 use super::losses::{CASCADE, Loss};
 use super::{All, Draft, SKEW, Seen, words};
 use crate::events::record::{Kind, REPLACED};
@@ -130,13 +131,12 @@ impl<'a> Overlap<'a> {
         // Further losses must not keep `--follow` waiting.
         draft.settled = self.first.at + CASCADE;
 
-        match is_over {
-            true => draft.text += &outcome(&mut draft.whole_at, draft.at, fallen.iter()),
-            false => draft.text += "; no end is recorded",
-        }
-        if let Some(fix) = fix {
-            draft.text += &format!(" · {fix}");
-        }
+        draft.fix = fix.unwrap_or_default();
+        draft.conclude(match outcome(draft.at, fallen.iter(), all) {
+            _ if !is_over => (End::Open, "; no end is recorded".to_owned()),
+            (End::Open, missing) => (End::Unreported, missing),
+            ended => ended,
+        });
 
         // The records of two nodes under one name don't pair up with the losses.
         let ups = all.during(times).filter(|it| it.is(Kind::LinkUp));

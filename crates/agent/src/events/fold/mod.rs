@@ -9,16 +9,22 @@
 //! | `losses` | pairs the two ends of each lost link, and groups the losses that fell together |
 //! | `causes` | names the cause of such a group |
 //! | `paths` | takes out the groups that fell because two nodes can't connect |
-//! | `absence` | whether and when a node came back |
+//! | `absence` | whether and when a node came back; an end that only its own agent saw |
 //! | `stops` | what is known of how a node stopped or exited |
 //! | `silence` | the same, where links timed out |
-//! | `rest` | pauses, joins, deploys and lines of the log |
+//! | `rest` | pauses, joins and deploys |
+//! | `lines` | lines of the log |
+//! | `faults` | what such a line reports, and which record ends that |
+//! | `end` | how an incident ended |
 //! | `routine` | the joins and lines that a deploy explains |
 //! | `words` | lists, counts and times in sentences |
 
 mod absence;
 mod causes;
 mod duplicates;
+mod end;
+mod faults;
+mod lines;
 mod losses;
 mod outages;
 mod paths;
@@ -38,6 +44,7 @@ use std::ops::RangeInclusive;
 use serde::Serialize;
 use trunkline_proto::control_chars::escape;
 
+use self::end::End;
 use super::record::{Kind, Record};
 
 /// After their correction, the clocks of two hosts differ by less than this many milliseconds.
@@ -81,6 +88,8 @@ pub struct Incident {
     pub text: String,
     /// How long it took until the lost links were back.
     pub whole_after_ms: Option<u64>,
+    /// How long it lasted. `None` while no record shows its end.
+    pub over_after_ms: Option<u64>,
     /// The first of its records.
     pub events: Vec<Event>,
     /// How many more it has.
@@ -138,6 +147,11 @@ impl<'a> Seen<'a> {
         self.record.event == event
     }
 
+    /// Whether the agent's node closed their connection.
+    fn is_closed(&self) -> bool {
+        self.is(Kind::Detached) && *self.record.code == *"closed"
+    }
+
     fn is_alarm(&self, code: &str) -> bool {
         (self.is(Kind::Alarm) || self.is(Kind::AlarmOver)) && *self.record.code == *code
     }
@@ -164,6 +178,10 @@ impl<'a> All<'a> {
         later.take_while(move |it| it.at <= *times.end())
     }
 
+    fn since(self, at: u64) -> impl Iterator<Item = Seen<'a>> {
+        self.during(at..=u64::MAX)
+    }
+
     /// The records from `before` ms before `at` to `after` ms after it.
     fn around(self, before: u64, at: u64, after: u64) -> impl Iterator<Item = Seen<'a>> {
         self.during(at.saturating_sub(before)..=at.saturating_add(after))
@@ -171,16 +189,18 @@ impl<'a> All<'a> {
 }
 
 /// An incident in the making.
-#[derive(Default)]
 struct Draft<'a> {
     at: u64,
     kind: &'static str,
     cause: &'static str,
     warning: bool,
+    /// What happened, and how it ended.
     text: String,
+    /// What to do while it lasts.
+    fix: &'a str,
     /// The node that left or joined.
     subject: Option<&'a str>,
-    whole_at: Option<u64>,
+    end: End,
     settled: u64,
     /// The records that make it this incident.
     core: Vec<Seen<'a>>,
@@ -189,7 +209,33 @@ struct Draft<'a> {
 }
 
 impl Draft<'_> {
-    fn finish(self, events: usize) -> Incident {
+    const fn new(at: u64, kind: &'static str, cause: &'static str, end: End) -> Self {
+        Self {
+            at,
+            kind,
+            cause,
+            warning: false,
+            text: String::new(),
+            fix: "",
+            subject: None,
+            end,
+            settled: at,
+            core: Vec::new(),
+            explained: Vec::new(),
+        }
+    }
+
+    /// Sets the end, and adds the clause that tells it.
+    fn conclude(&mut self, (end, clause): (End, String)) {
+        self.end = end;
+        self.text += &clause;
+    }
+
+    fn finish(mut self, events: usize) -> Incident {
+        if self.end == End::Open && !self.fix.is_empty() {
+            self.text += &format!(" · {}", self.fix);
+        }
+        let after = |at: u64| at.saturating_sub(self.at);
         let all = self.core.iter().chain(&self.explained);
         let all: BTreeMap<_, _> = all.map(|it| (it.index, it)).collect();
         Incident {
@@ -198,7 +244,8 @@ impl Draft<'_> {
             cause: self.cause,
             warning: self.warning,
             text: escape(&self.text),
-            whole_after_ms: self.whole_at.map(|at| at.saturating_sub(self.at)),
+            whole_after_ms: self.end.whole_at().map(after),
+            over_after_ms: self.end.over_at().map(after),
             events: all.values().take(events).map(|it| it.event()).collect(),
             omitted: all.len().saturating_sub(events),
             last_ms: self.core.iter().map(|it| it.at).fold(self.at, u64::max),
@@ -219,7 +266,12 @@ pub(super) fn fold<'a>(seen: &'a [Seen<'a>], deploys: Deploys, events: usize) ->
     let mut bursts = losses::bursts(losses);
     drafts.extend(paths::take(&mut bursts, all));
     drafts.extend(bursts.into_iter().flat_map(|it| causes::explain(it, all)));
-    for rule in [rest::pauses, rest::joins, rest::lines] {
+    for rule in [
+        rest::pauses,
+        absence::unwitnessed,
+        rest::joins,
+        lines::lines,
+    ] {
         let mut is_used = vec![false; seen.len()];
         for used in drafts
             .iter()

@@ -10,6 +10,7 @@ use std::collections::BTreeMap;
 use trunkline_cluster::phrases::WAITING;
 
 use super::causes::{bare_draft, consequence, leaver, outcome};
+use super::end::End;
 use super::losses::{Loss, take_cuts};
 use super::{All, Draft, SKEW, Seen, words};
 use crate::events::record::{Kind, REPLACED};
@@ -172,9 +173,10 @@ fn explain<'a>(
     losses.extend(cuts);
     let mut draft = bare_draft("outage", text, &losses, all);
     draft.at = at;
-    let missing = outcome(&mut draft.whole_at, at, losses.iter());
-    if draft.whole_at.is_none() {
-        draft.text += &missing;
+    match outcome(at, losses.iter(), all) {
+        // The text has that time already.
+        (end @ End::Whole(_), _) => draft.end = end,
+        missing => draft.conclude(missing),
     }
     let own = all
         .during(boot.started.at.min(back.saturating_sub(SKEW))..=back.max(boot.attached.at) + SOON);

@@ -8,7 +8,9 @@ use std::collections::BTreeMap;
 use trunkline_cluster::phrases::{AND, BROKEN, EFFECTS, HELD_BACK, REFUSED, REPAIRED};
 
 use super::absence::AFTERMATH;
-use super::causes::{self, GLOBAL_GIVES_UP, are_cuts, bare_draft, outcome};
+use super::causes::{self, GLOBAL_GIVES_UP, are_cuts, bare_draft, outcome, whole_again};
+use super::end::End;
+use super::faults::{Line, path_ended_by};
 use super::losses::{CASCADE, Loss};
 use super::{All, Draft, SKEW, Seen, words};
 use crate::events::record::Kind;
@@ -19,7 +21,7 @@ const REPORTED: u64 = 15_000;
 const REPEATED: u64 = 60_000;
 
 /// The ends of a path, in order.
-type Pair<'a> = [&'a str; 2];
+pub(super) type Pair<'a> = [&'a str; 2];
 
 #[derive(Default)]
 struct Fault<'a> {
@@ -54,13 +56,12 @@ impl<'a> Fault<'a> {
         at <= self.last_cut() + REPEATED && self.repaired(at, all).is_none()
     }
 
-    /// When the last of its paths worked again, if that was by `until`.
+    /// When the last of its paths worked again or lost an end to the sources, if that was by `until`.
     fn repaired(&self, until: u64, all: All<'a>) -> Option<u64> {
         self.paths.keys().try_fold(0, |latest: u64, path| {
-            let repair = all.during(self.last_cut()..=until).find(|seen| {
-                let is_linked = seen.is(Kind::LinkUp) && pair(seen.node, seen.peer()) == *path;
-                is_linked || pairs(*seen, REPAIRED).contains(path)
-            })?;
+            let repair = all
+                .during(self.last_cut()..=until)
+                .find(|seen| path_ended_by(*path, *seen).is_some())?;
             Some(latest.max(repair.at))
         })
     }
@@ -119,26 +120,27 @@ impl<'a> Fault<'a> {
         // Repeated cuts must not keep `--follow` waiting.
         draft.settled = line.at + CASCADE;
 
-        // Links that an application has dialled again don't make the cluster whole.
-        let ending = outcome(&mut draft.whole_at, draft.at, self.losses.iter());
-        let horizon = draft.whole_at.unwrap_or_else(|| self.last_cut()) + AFTERMATH;
-        let repaired = self.repaired(horizon, all);
-        if repaired.is_none() && draft.whole_at.is_some() {
-            draft.whole_at = None;
-            draft.text += "; no repair is recorded";
-        } else {
-            draft.text += &ending;
-        }
-        if let Some(fix) = line.record.text.splitn(3, " · ").nth(2) {
-            draft.text += &format!(" · {fix}");
-        }
+        draft.fix = Line::of(*line).fix;
+        let horizon = draft.end.whole_at().unwrap_or_else(|| self.last_cut()) + AFTERMATH;
+        let repaired = self.repaired(u64::MAX, all);
+        draft.conclude(self.outcome(draft.at, repaired, all));
 
         // A warning well after the repair is news.
-        let end = repaired.unwrap_or(horizon);
+        let end = repaired.map_or(horizon, |at| at.min(horizon));
         let near = all.during(draft.at.saturating_sub(GLOBAL_GIVES_UP)..=end + REPORTED);
         let near = near.filter(|seen| !seen.record.warning || seen.at <= end + CASCADE);
         draft.explained.extend(near.filter(|it| self.explains(*it)));
         draft
+    }
+
+    /// Links that an application has dialled again don't make the cluster whole.
+    fn outcome(&self, at: u64, repaired: Option<u64>, all: All<'a>) -> (End, String) {
+        match (outcome(at, self.losses.iter(), all), repaired) {
+            ((End::Whole(back), _), Some(repaired)) => whole_again(at, back.max(repaired)),
+            ((End::Open, missing), Some(_)) => (End::Unreported, missing),
+            ((End::Whole(_), _), None) => (End::Open, "; no repair is recorded".to_owned()),
+            (ending, _) => ending,
+        }
     }
 
     fn explains(&self, seen: Seen<'a>) -> bool {
@@ -169,7 +171,7 @@ fn lacks_cause<'a>(burst: &[Loss<'a>], all: All<'a>) -> bool {
 }
 
 /// The paths that a line of the log names before `verdict`.
-fn pairs<'a>(line: Seen<'a>, verdict: &str) -> Vec<Pair<'a>> {
+pub(super) fn pairs<'a>(line: Seen<'a>, verdict: &str) -> Vec<Pair<'a>> {
     let parts = line.record.text.split_once(verdict);
     let Some((list, _)) = parts.filter(|_| line.is(Kind::Log)) else {
         return Vec::new();
@@ -186,6 +188,6 @@ fn refused(line: Seen<'_>) -> Option<Pair<'_>> {
     line.is(Kind::Log).then(|| pair(one, other))
 }
 
-fn pair<'a>(one: &'a str, other: &'a str) -> Pair<'a> {
+pub(super) fn pair<'a>(one: &'a str, other: &'a str) -> Pair<'a> {
     [one.min(other), one.max(other)]
 }

@@ -133,7 +133,7 @@ impl<'a> Removal<'a> {
         if is_drop {
             self.explain_silence(&absence, &mut draft, all);
         }
-        absence.conclude(&mut draft);
+        absence.conclude(&mut draft, all);
         draft
     }
 

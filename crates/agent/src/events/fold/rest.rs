@@ -1,9 +1,8 @@
-//! The incidents beside losses: pauses, joins, deploys and lines of the log.
+//! The incidents beside losses: pauses, joins and deploys.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use trunkline_cluster::phrases::ABOUT_PEER;
-
+use super::end::End;
 use super::routine::{Routine, found, newcomers};
 use super::{All, Draft, Seen, words};
 use crate::events::record::Kind;
@@ -13,10 +12,8 @@ use crate::health::code::NODE_SILENT;
 const JOIN: u64 = 5000;
 /// A cluster that keeps growing gets a new incident after this time.
 const MAX_JOIN: u64 = 60_000;
-/// Lines of one kind within this time are one incident.
-const ALIKE: u64 = 10_000;
 /// An agent records what follows from a pause within this time.
-const WAKING: u64 = 3000;
+pub(super) const WAKING: u64 = 3000;
 /// A shorter pause is no warning. From this length on the agent raises an alarm.
 const LONG_PAUSE: u64 = 10_000;
 /// The stops of one deploy are at most this far apart.
@@ -42,10 +39,8 @@ pub(super) fn pauses<'a>(all: All<'a>, unused: &[Seen<'a>]) -> Vec<Draft<'a>> {
 }
 
 fn pause_draft<'a>(pause: Seen<'a>, all: All<'a>) -> Draft<'a> {
+    let at = pause.at.saturating_sub(pause.record.ms);
     Draft {
-        at: pause.at.saturating_sub(pause.record.ms),
-        kind: "other",
-        cause: "pause",
         warning: pause.record.ms >= LONG_PAUSE,
         text: match (pause.node, words::time(pause.record.ms)) {
             (node, time) if pause.is(Kind::Paused) => format!("{node} did not answer for {time}"),
@@ -57,7 +52,7 @@ fn pause_draft<'a>(pause: Seen<'a>, all: All<'a>) -> Draft<'a> {
         settled: pause.at + WAKING,
         core: vec![pause],
         explained: of_pause(pause, all).collect(),
-        ..Draft::default()
+        ..Draft::new(at, "other", "pause", End::Over(pause.at))
     }
 }
 
@@ -71,12 +66,9 @@ pub(super) fn joins<'a>(_: All<'a>, unused: &[Seen<'a>]) -> Vec<Draft<'a>> {
                 last.core.push(up);
             }
             _ => drafts.push(Draft {
-                at: up.at,
-                kind: "join",
-                cause: "join",
                 settled: up.at + JOIN,
                 core: vec![up],
-                ..Draft::default()
+                ..Draft::new(up.at, "join", "join", End::Over(up.at))
             }),
         }
     }
@@ -117,91 +109,6 @@ fn describe_join(draft: &mut Draft<'_>) {
     };
 }
 
-/// Lines of the log. Those of one kind from several agents, or about several peers, are one
-/// incident.
-pub(super) fn lines<'a>(_: All<'a>, unused: &[Seen<'a>]) -> Vec<Draft<'a>> {
-    let mut drafts: Vec<Draft<'a>> = Vec::new();
-    let mut latest = BTreeMap::new();
-    let mut starts = BTreeMap::new();
-    for &seen in unused {
-        let record = seen.record;
-        let what = record.text.split(" · ").next().unwrap_or_default();
-        let (cause, topic) = match record.event {
-            Kind::AgentStarted | Kind::AgentStopped => ("agent", ["", ""]),
-            Kind::Alarm | Kind::AlarmOver => ("alarm", [&*record.code, seen.peer()]),
-            Kind::PeerExited => ("log", [what, seen.peer()]),
-            Kind::Log | Kind::Detached | Kind::Crashed => ("log", [what, ""]),
-            _ => continue,
-        };
-
-        let is_recent = |position: &&usize| seen.at <= drafts[**position].at + ALIKE;
-        // The first answers of the sources belong to the agent's start.
-        let start = starts.get(seen.node).filter(is_recent).copied();
-        if let Some(start) = start.filter(|_| *record.code == *"source" && !record.warning) {
-            drafts[start].explained.push(seen);
-            continue;
-        }
-
-        let key = (record.event, topic);
-        let position = latest.get(&key).filter(is_recent).copied();
-        let position = position.unwrap_or_else(|| {
-            drafts.push(empty_draft(seen, cause));
-            drafts.len() - 1
-        });
-        latest.insert(key, position);
-        if seen.is(Kind::AgentStarted) {
-            starts.insert(seen.node, position);
-        }
-
-        drafts[position].warning |= record.warning;
-        drafts[position].core.push(seen);
-    }
-
-    drafts.iter_mut().for_each(describe_lines);
-    drafts
-}
-
-/// An incident that begins at the time of `seen`, still without records.
-fn empty_draft<'a>(seen: Seen<'a>, cause: &'static str) -> Draft<'a> {
-    Draft {
-        at: seen.at,
-        kind: if *seen.record.code == *"source" {
-            "source"
-        } else {
-            "other"
-        },
-        cause,
-        settled: seen.at + WAKING,
-        ..Draft::default()
-    }
-}
-
-fn describe_lines(draft: &mut Draft<'_>) {
-    let nodes = BTreeSet::from_iter(draft.core.iter().map(|it| it.node));
-    let texts = BTreeSet::from_iter(draft.core.iter().map(|it| &*it.record.text));
-    let agents = if nodes.len() == 1 { "agent" } else { "agents" };
-    let first = draft.core[0];
-    let nodes = words::nodes(nodes);
-    let text = with_subject(&first.record.text);
-    draft.text = match (first.record.event, texts.len() - 1) {
-        (Kind::AgentStarted, _) => format!("the {agents} of {nodes} started"),
-        (Kind::AgentStopped, _) => format!("the {agents} of {nodes} stopped"),
-        (_, 0) => format!("{nodes}: {text}"),
-        (_, more) => format!("{}: {text} (and {more} more like it)", first.node),
-    };
-}
-
-/// Names the peer before a line that begins with a verb. The reporter would seem to be its subject.
-fn with_subject(line: &str) -> String {
-    let place = line.split(" · ").nth(1);
-    match place.and_then(|place| place.split(' ').next()) {
-        Some(peer) if ABOUT_PEER.iter().any(|verb| line.starts_with(verb)) => {
-            format!("{peer} {line}")
-        }
-        _ => line.to_owned(),
-    }
-}
-
 /// Folds planned stops that follow each other, if the nodes came back or others took their place.
 /// `drafts` are in order.
 pub(super) fn deploys<'a>(drafts: Vec<Draft<'a>>, all: All<'a>) -> Vec<Draft<'a>> {
@@ -221,7 +128,7 @@ pub(super) fn deploys<'a>(drafts: Vec<Draft<'a>>, all: All<'a>) -> Vec<Draft<'a>
     for stops in series {
         let nodes = BTreeSet::from_iter(stops.iter().filter_map(|it| it.subject));
         let (at, last) = (stops[0].at, stops[stops.len() - 1].at);
-        let away = stops.iter().filter(|it| it.whole_at.is_none());
+        let away = stops.iter().filter(|it| it.end.whole_at().is_none());
         let away = BTreeSet::from_iter(away.filter_map(|it| it.subject));
 
         let new = |join: &Draft<'a>| newcomers(join, &nodes, all);
@@ -246,6 +153,13 @@ pub(super) fn deploys<'a>(drafts: Vec<Draft<'a>>, all: All<'a>) -> Vec<Draft<'a>
             joined.extend(found);
         }
 
+        let end = match joined.values().max() {
+            Some(&joined) if !away.is_empty() => End::Over(joined.max(last)),
+            _ => stops
+                .iter()
+                .fold(End::Over(last), |end, it| end.and(it.end)),
+        };
+
         let outcome = match (away.len(), joined.is_empty()) {
             (0, _) => "all are back".to_owned(),
             (_, false) => format!("{} joined", words::nodes(joined.keys().copied())),
@@ -260,12 +174,9 @@ pub(super) fn deploys<'a>(drafts: Vec<Draft<'a>>, all: All<'a>) -> Vec<Draft<'a>
         let time = words::time(last - at);
         let went = super::stops::went(&stops);
         let mut deploy = Draft {
-            at,
-            kind: "loss",
-            cause: "deploy",
             text: format!("{nodes} {went} within {time}; {outcome}"),
             settled: last + DEPLOY,
-            ..Draft::default()
+            ..Draft::new(at, "loss", "deploy", end)
         };
 
         for part in stops.into_iter().chain(joins) {

@@ -69,7 +69,7 @@ impl<'a, 'b> Routine<'a, 'b> {
     fn is_going(&self, node: &str, at: u64, margin: u64) -> bool {
         let begun = self.stops_of(node).filter(|it| it.at <= at + margin);
         let stop = begun.last().or_else(|| self.stops_of(node).next());
-        stop.is_some_and(|it| it.whole_at.is_none_or(|back| at <= back + margin))
+        stop.is_some_and(|it| it.end.whole_at().is_none_or(|back| at <= back + margin))
     }
 
     fn has(&self, seen: Seen<'_>) -> bool {
@@ -121,7 +121,8 @@ impl<'a, 'b> Routine<'a, 'b> {
         } else if what == WITHOUT_SELF {
             let mut later = self.own_lines(seen.node, seen.at..=*self.times.end());
             // The new agent may log it before its node is back.
-            let is_old = |stop: &Draft<'_>| stop.whole_at.is_none() || seen.at <= stop.at + SKEW;
+            let is_old =
+                |stop: &Draft<'_>| stop.end.whole_at().is_none() || seen.at <= stop.at + SKEW;
             self.stops_of(seen.node).any(is_old)
                 || is_part(&seen.node) && later.any(|it| it.starts_with(RIGHT_AGAIN))
         } else {

@@ -3,6 +3,7 @@
 
 mod deploys;
 mod duplicates;
+mod ends;
 mod outages;
 mod paths;
 mod removals;
@@ -468,7 +469,7 @@ fn lines_of_one_kind_are_counted() {
     let records = String::from_iter(dead);
     check(
         &records,
-        &["! a: cannot connect · p0 (and 4999 more like it)"],
+        &["! a cannot connect to p0, p1 and 4998 more nodes"],
     );
     let incident = &fold_with(&parse(&records), Deploys::Folded)[0];
     assert_eq!((incident.events.len(), incident.omitted), (5, 4995));

@@ -8,7 +8,7 @@ import { combine } from "./model.js";
 import { drawNodes, toggleAllNodes } from "./nodes.js";
 import { connect, signIn } from "./stream.js";
 import { drawSummary } from "./summary.js";
-import { drawLatestIncident, drawTimeline, toggleIncident } from "./timeline.js";
+import { drawLatestIncident, drawTimeline, setClock, toggleIncident } from "./timeline.js";
 
 const MAX_ENTRIES = 50000;
 const ENTRIES_PER_PAGE = 50;
@@ -83,7 +83,8 @@ const handlers = {
     if (name === "status") status = data;
     if (name === "mesh") mesh = data;
     if (name === "incidents") folded = data;
-    if (name === "timeline") entries = entries.concat(data).slice(-MAX_ENTRIES);
+    if (name === "timeline") entries = entries.concat(data).sort((a, b) => a.at_ms - b.at_ms).slice(-MAX_ENTRIES);
+    if (name === "clock") return setClock(data);
     draw();
   },
   lost: () => showConnection("Agent lost, retrying", "bad"),

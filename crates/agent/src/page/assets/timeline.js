@@ -17,6 +17,11 @@ const kindOf = ({ kind, warning }) => (kind === "loss" && !warning ? "left" : ki
 
 const unfolded = new Set();
 
+// The events have the agent's times, and the browser's clock may differ from that.
+let clockOffset = 0;
+export const setClock = (agentMs) => void (clockOffset = agentMs - Date.now());
+const now = () => Date.now() + clockOffset;
+
 export function toggleIncident(clicked) {
   const key = clicked.closest("summary")?.closest("li").dataset.key;
   if (key && !unfolded.delete(key)) unfolded.add(key);
@@ -28,8 +33,8 @@ export function drawLatestIncident(folded) {
   byId("latest").hidden = !latest;
   if (!latest) return;
 
-  const age = Math.max(0, Date.now() - latest.at_ms);
-  show("latest-time", time(latest.at_ms), ` · ${duration(age)} ago`);
+  const age = Math.max(0, now() - latest.at_ms);
+  show("latest-time", time(latest.at_ms), ` · ${duration(age)} ago`, Number.isFinite(latest.over_after_ms) && " · over");
   show("latest-text", latest.text);
 }
 
@@ -37,8 +42,8 @@ export function drawLatestIncident(folded) {
 export function drawTimeline(ownEntries, folded, limit) {
   const isFolded = folded && byId("view").value === "folded";
   const entries = isFolded ? folded.incidents : ownEntries;
-  // The agent's clock may be ahead of the browser's.
-  const end = Math.max(Date.now(), ownEntries.at(-1)?.at_ms ?? 0, entries.at(-1)?.at_ms ?? 0) + 1;
+  // An event may be newer than the last reading of the clock.
+  const end = Math.max(now(), ownEntries.at(-1)?.at_ms ?? 0, entries.at(-1)?.at_ms ?? 0) + 1;
   const span = byId("span").value * HOUR_MS;
   const start = end - span;
   const filter = byId("event-filter").value.trim().toLowerCase();

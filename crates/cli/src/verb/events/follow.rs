@@ -70,14 +70,31 @@ pub(super) async fn run(
     }
 }
 
-/// For each record of a printed incident, the cause that was printed and whether its links were
-/// back.
+/// An incident that is over because its node is no longer listed can still become whole.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Stage {
+    Open,
+    Over,
+    Whole,
+}
+
+impl Stage {
+    const fn of(incident: &Incident) -> Self {
+        match (incident.whole_after_ms, incident.over_after_ms) {
+            (Some(_), _) => Self::Whole,
+            (None, Some(_)) => Self::Over,
+            (None, None) => Self::Open,
+        }
+    }
+}
+
+/// For each record of a printed incident, the cause and the stage that were printed.
 #[derive(Default)]
-struct Printed(BTreeMap<u64, (&'static str, bool)>);
+struct Printed(BTreeMap<u64, (&'static str, Stage)>);
 
 impl Printed {
-    /// The incidents that have settled and are new, and a line for each printed one whose links
-    /// have come back since.
+    /// The incidents that have settled and are new, and a line for each printed one that has ended
+    /// since.
     fn news(&mut self, incidents: Vec<Incident>, now_ms: u64) -> Vec<Incident> {
         let before = std::mem::take(&mut self.0);
         let mut news = Vec::new();
@@ -89,17 +106,16 @@ impl Printed {
             if printed.is_none() && incident.settled_ms > now_ms {
                 continue;
             }
+            let stage = Stage::of(&incident);
             let state = match printed {
-                Some(&(cause, is_whole)) if is_whole || incident.whole_after_ms.is_none() => {
-                    (cause, is_whole)
-                }
-                _ => (incident.cause, incident.whole_after_ms.is_some()),
+                Some(&state) if state.1 >= stage => state,
+                _ => (incident.cause, stage),
             };
             self.0.extend(incident.keys.iter().map(|key| (*key, state)));
-            match (printed, incident.whole_after_ms) {
+            match (printed, incident.over_after_ms) {
                 (None, _) => news.push(incident),
-                (Some(&(cause, false)), Some(after_ms)) => {
-                    news.push(end(incident, cause, after_ms))
+                (Some(&(cause, told)), Some(after_ms)) if told < stage => {
+                    news.push(end(incident, cause, after_ms));
                 }
                 _ => {}
             }
@@ -111,13 +127,14 @@ impl Printed {
 /// The records of a node that is back may show another cause than the printed one.
 fn end(incident: Incident, printed_cause: &str, after_ms: u64) -> Incident {
     let (_, began) = date_and_time(incident.at_ms);
-    let what = match incident.cause == printed_cause {
+    let is_whole = incident.whole_after_ms.is_some();
+    let what = match is_whole && incident.cause == printed_cause {
         true => format!("connected again after {}", duration(after_ms)),
         false => incident.text.clone(),
     };
     Incident {
         at_ms: incident.at_ms.saturating_add(after_ms),
-        kind: "join",
+        kind: if is_whole { "join" } else { "other" },
         cause: "over",
         warning: false,
         text: format!("the incident of {began:.8} is over: {what}"),
@@ -137,12 +154,32 @@ mod tests {
             warning: true,
             text: cause.to_owned(),
             whole_after_ms,
+            over_after_ms: whole_after_ms,
             events: Vec::new(),
             omitted: 0,
             last_ms: 1000,
             settled_ms: 7000,
             keys: keys.to_vec(),
         }
+    }
+
+    #[test]
+    fn end_without_a_return_is_printed_once_and_a_later_return_too() {
+        let mut printed = Printed::default();
+        let mut news = |whole_after_ms, over_after_ms| {
+            let incident = Incident {
+                over_after_ms,
+                ..incident("crash", &[1], whole_after_ms)
+            };
+            let news = printed.news(vec![incident], 7000);
+            Vec::from_iter(news.into_iter().map(|it| it.text)).concat()
+        };
+        let over = "the incident of 00:00:01 is over";
+        assert_eq!(news(None, None), "crash");
+        assert_eq!(news(None, Some(9000)), format!("{over}: crash"));
+        assert_eq!(news(None, Some(9000)), "");
+        let back = format!("{over}: connected again after 30 s");
+        assert_eq!(news(Some(30_000), Some(30_000)), back);
     }
 
     #[test]

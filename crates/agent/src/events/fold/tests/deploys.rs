@@ -161,7 +161,10 @@ fn trouble_during_a_deploy_keeps_its_line() {
         (41, Event::Forgotten { peer: name("d") }),
         (900, listed(&[], &["b"])),
     ] {
-        let line = event.to_string();
+        let line = match &event {
+            Event::CannotConnect { peer, reason } => format!("to {peer} ({})", reason.code()),
+            other => other.to_string(),
+        };
         let texts = with(&[(second, event)]);
         assert!(texts.concat().contains(&line), "{line}: {texts:#?}");
     }

@@ -25,7 +25,7 @@ fn links_that_fall_while_a_name_is_a_duplicate_are_one_incident() {
         [format!("{CAUSE}; no end is recorded · rename one")]
     );
 
-    let ended = format!("{CAUSE}; whole again after 5 s · rename one");
+    let ended = format!("{CAUSE}; whole again after 5 s");
     let crash =
         "! b closed its connections to a and c: it crashed, was stopped or disconnected; not back";
     assert_eq!(
@@ -43,6 +43,6 @@ fn log_lines_of_an_older_agent_name_the_duplicate_too() {
     let over = "30000 a log two+nodes+no+longer+answer+with+this+name+·+b";
     assert_eq!(
         after_report(Kind::Log, "", over),
-        [format!("{CAUSE}; whole again after 5 s · rename one")]
+        [format!("{CAUSE}; whole again after 5 s")]
     );
 }

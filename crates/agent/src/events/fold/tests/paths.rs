@@ -57,8 +57,8 @@ fn recorded_firewall_at_a_join_is_one_incident_on_both_sides() {
 
 #[test]
 fn recorded_repair_ends_the_incident() {
-    let whole = incident("`global` cut 1 link; whole again after 28 s");
-    check(&logged(&format!("{DROPPED}; {OPENED}")), &[JOIN, &whole]);
+    let whole = "! b and c can't connect, so `global` cut 1 link; whole again after 28 s";
+    check(&logged(&format!("{DROPPED}; {OPENED}")), &[JOIN, whole]);
 }
 
 #[test]
@@ -67,6 +67,12 @@ fn cuts_that_the_application_undoes_are_one_incident() {
         7100 b disconnect a; 7200 b link_up a";
     let cuts = incident("`global` cut 2 links; no repair is recorded");
     check(&logged(records), &[&cuts]);
+
+    let told = texts(&parse(&logged(&format!("{records}; 3600000 b link_up c"))));
+    assert!(
+        told[0].ends_with("2 links; whole again after 1 h"),
+        "{told:?}"
+    );
 }
 
 #[test]

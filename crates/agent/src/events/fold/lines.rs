@@ -1,0 +1,140 @@
+//! The incidents that are lines of the log.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use trunkline_cluster::phrases::{ABOUT_PEER, CANNOT_CONNECT};
+
+use super::end::End;
+use super::faults::{Ends, Line};
+use super::rest::WAKING;
+use super::{All, Draft, Seen, words};
+use crate::events::record::Kind;
+
+/// Lines of one kind within this time are one incident.
+const ALIKE: u64 = 10_000;
+
+/// Lines of the log. Those of one kind from several agents, or about several peers, are one
+/// incident.
+pub(super) fn lines<'a>(all: All<'a>, unused: &[Seen<'a>]) -> Vec<Draft<'a>> {
+    let mut drafts: Vec<Draft<'a>> = Vec::new();
+    let mut latest = BTreeMap::new();
+    let mut starts = BTreeMap::new();
+    for &seen in unused {
+        let record = seen.record;
+        let what = record.text.split(" · ").next().unwrap_or_default();
+        let (cause, topic) = match record.event {
+            Kind::AgentStarted | Kind::AgentStopped => ("agent", ["", ""]),
+            Kind::Alarm | Kind::AlarmOver => ("alarm", [&*record.code, seen.peer()]),
+            Kind::PeerExited => ("log", [what, seen.peer()]),
+            Kind::Log | Kind::Detached | Kind::Crashed => ("log", [what, ""]),
+            _ => continue,
+        };
+
+        let is_recent = |position: &&usize| seen.at <= drafts[**position].at + ALIKE;
+        // The first answers of the sources belong to the agent's start.
+        let start = starts.get(seen.node).filter(is_recent).copied();
+        if let Some(start) = start.filter(|_| *record.code == *"source" && !record.warning) {
+            drafts[start].explained.push(seen);
+            continue;
+        }
+
+        let key = (record.event, topic);
+        let position = latest.get(&key).filter(is_recent).copied();
+        let position = position.unwrap_or_else(|| {
+            drafts.push(empty_draft(seen, cause));
+            drafts.len() - 1
+        });
+        latest.insert(key, position);
+        if seen.is(Kind::AgentStarted) {
+            starts.insert(seen.node, position);
+        }
+
+        drafts[position].warning |= record.warning;
+        drafts[position].core.push(seen);
+    }
+
+    let ends = Ends::new(all);
+    for draft in &mut drafts {
+        describe(draft);
+        draft.conclude(ends.of(draft.at, &draft.core));
+    }
+    drafts
+}
+
+/// An incident that begins at the time of `seen`, still without records.
+fn empty_draft<'a>(seen: Seen<'a>, cause: &'static str) -> Draft<'a> {
+    let is_source = *seen.record.code == *"source";
+    let kind = if is_source { "source" } else { "other" };
+    Draft {
+        settled: seen.at + WAKING,
+        ..Draft::new(seen.at, kind, cause, End::Open)
+    }
+}
+
+fn describe(draft: &mut Draft<'_>) {
+    let first = draft.core[0];
+    let nodes = BTreeSet::from_iter(draft.core.iter().map(|it| it.node));
+    let agents = if nodes.len() == 1 { "agent" } else { "agents" };
+    let nodes = words::nodes(nodes);
+    let line = Line::of(first);
+    (draft.text, draft.fix) = match (first.record.event, line.what.strip_prefix(CANNOT_CONNECT)) {
+        (Kind::AgentStarted, _) => (format!("the {agents} of {nodes} started"), ""),
+        (Kind::AgentStopped, _) => (format!("the {agents} of {nodes} stopped"), ""),
+        (Kind::Log, Some(why)) => failed_dials(&draft.core, why),
+        _ => {
+            let texts = BTreeSet::from_iter(draft.core.iter().copied().map(statement));
+            let more = texts.len() - 1;
+            let nodes = if more == 0 { &nodes } else { first.node };
+            let text = format!("{nodes}: {}{}", statement(first), more_like_it(more));
+            (text, line.fix)
+        }
+    };
+}
+
+/// A line without its fix, to follow the name of its reporter.
+fn statement(seen: Seen<'_>) -> String {
+    let Line { what, place, .. } = Line::of(seen);
+    if place.is_empty() || place == seen.node {
+        what.to_owned()
+    } else if ABOUT_PEER.iter().any(|verb| what.starts_with(verb)) {
+        // The reporter would seem to be the verb's subject.
+        let peer = place.split(' ').next().unwrap_or_default();
+        format!("{peer} {what} · {place}")
+    } else {
+        format!("{what} · {place}")
+    }
+}
+
+/// Says who can't connect to whom, and returns the fix too. It names the peer that most nodes
+/// fail to reach, with all peers that exactly those nodes fail to reach.
+fn failed_dials<'a>(lines: &[Seen<'a>], why: &str) -> (String, &'a str) {
+    let mut peers = BTreeMap::<_, (BTreeSet<_>, _)>::new();
+    for &seen in lines {
+        let Line { place, fix, .. } = Line::of(seen);
+        let (dialers, _) = peers.entry(place).or_insert((BTreeSet::new(), fix));
+        dialers.insert(seen.node);
+    }
+    let most = peers.values().rev().max_by_key(|(it, _)| it.len());
+    let (dialers, fix) = most.expect("an incident has a line");
+    let named = peers.iter().filter(|(_, (it, _))| it == dialers);
+    let named = BTreeSet::from_iter(named.map(|(peer, _)| *peer));
+
+    // The other end of a named pair adds nothing.
+    let is_told = |one: &str, other: &str| dialers.contains(one) && named.contains(other);
+    let all = peers.iter();
+    let all = all.flat_map(|(peer, (nodes, _))| nodes.iter().map(move |node| (*node, *peer)));
+    let more = all.filter(|&(node, peer)| !is_told(node, peer) && !is_told(peer, node));
+    let more = more_like_it(more.count());
+
+    let dialers = words::nodes(dialers.iter().copied());
+    let named = words::nodes(named);
+    let text = format!("{dialers} {CANNOT_CONNECT} to {named}{why}{more}");
+    (text, *fix)
+}
+
+fn more_like_it(count: usize) -> String {
+    match count {
+        0 => String::new(),
+        _ => format!(" (and {count} more like it)"),
+    }
+}
