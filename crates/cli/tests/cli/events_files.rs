@@ -9,7 +9,7 @@
 //! - a pulled cable on host 3, under `dead_after = "4s"` where the agent has that key
 //! - a listed node 4 with another cookie, and a graceful shutdown of all nodes
 //!
-//! `incidents.txt` and `incidents.jsonl` are what the command of ef7c4025 printed for these files.
+//! `incidents.txt` and `incidents.jsonl` are the incidents that these files must tell.
 
 use std::fs;
 use std::path::Path;
