@@ -61,6 +61,17 @@ impl LiveEvents {
             store,
         }
     }
+
+    /// Records that a reload has removed this topology, which ends its faults.
+    pub(crate) fn topology_removed(&self, name: &str) {
+        let record = record::Record {
+            text: name.into(),
+            code: record::TOPOLOGY_REMOVED.into(),
+            ..record::Record::new(now_ms(), record::Kind::Note)
+        };
+        self.store
+            .send_modify(|it| it.push(record, store::Readers::SHARED));
+    }
 }
 
 /// Records events until `stop`, and answers other agents. Returns the route for the unix socket.

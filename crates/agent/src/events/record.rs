@@ -29,6 +29,9 @@ pub(super) const STOPPING: &str = "stopping";
 /// line. Its text ends with that line.
 pub(super) const NOTE_OVER: &str = "note_over";
 
+/// The `code` of a note which says that a reload has removed the topology in its text.
+pub(super) const TOPOLOGY_REMOVED: &str = "topology_removed";
+
 /// What a record is about.
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,

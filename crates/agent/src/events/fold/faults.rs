@@ -10,7 +10,7 @@ use trunkline_cluster::phrases::{
 use super::end::End;
 use super::paths::{Pair, pair, pairs};
 use super::{All, Seen, words};
-use crate::events::record::{Kind, NOTE_OVER};
+use crate::events::record::{Kind, NOTE_OVER, TOPOLOGY_REMOVED};
 
 /// A restarted agent reports a fault that lasts within this time.
 const REPORTED_AGAIN: u64 = 300_000;
@@ -21,7 +21,7 @@ const UNLISTED: &str = "no longer listed";
 const LISTED: &str = "listed again";
 
 /// A state that lasts until a record shows otherwise.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Fault<'a> {
     /// The reporter has no link to this peer.
     Unlinked(&'a str),
@@ -101,12 +101,17 @@ pub(super) fn forgotten(seen: Seen<'_>) -> Option<&str> {
     place_of(seen, fault::FORGOTTEN)
 }
 
-/// The nodes that a line about a changed list names as listed. `None` for any other record.
-fn newly_listed(seen: Seen<'_>) -> Option<impl Iterator<Item = &str>> {
-    let mut parts = seen.record.text.split(" · ");
-    let is_list = seen.is(Kind::Log) && !seen.record.warning && parts.next()?.ends_with(" listed");
-    let added = parts.filter_map(|part| fault::ADDED.iter().find_map(|it| part.strip_prefix(it)));
-    is_list.then(|| added.flat_map(|names| names.split([' ', ','])))
+/// The nodes that a line about a changed list names after one of `titles`. None for any other
+/// record.
+fn list_change<'a>(seen: Seen<'a>, titles: &[&str]) -> impl Iterator<Item = &'a str> {
+    let is_info = seen.is(Kind::Log) && !seen.record.warning;
+    let parts = is_info.then(|| seen.record.text.split_once(" listed · "));
+    let parts = parts
+        .flatten()
+        .into_iter()
+        .flat_map(|(_, rest)| rest.split(" · "));
+    let names = parts.filter_map(|part| titles.iter().find_map(|it| part.strip_prefix(it)));
+    names.flat_map(|names| names.split([' ', ',']))
 }
 
 fn is_up(seen: Seen<'_>) -> bool {
@@ -186,6 +191,9 @@ impl<'a> Fault<'a> {
         let is_member = || place_of(later, fault::MEMBER_AGAIN).is_some();
         let is_forgotten = |peer| (forgotten(later) == Some(peer)).then_some(UNLISTED);
         match self {
+            _ if *later.record.code == *TOPOLOGY_REMOVED => {
+                (self.topology() == Some(&later.record.text)).then_some("its topology was removed")
+            }
             Self::Unlinked(peer) if is_up(later) => (later.peer() == peer).then_some(BACK),
             Self::Unlinked(peer) if says(fault::RENAMED, peer) => Some(OVER),
             Self::Unlinked(peer) => is_forgotten(peer),
@@ -196,7 +204,8 @@ impl<'a> Fault<'a> {
             Self::Answers(topology) => says(RIGHT_AGAIN, topology).then_some(OVER),
             Self::Missing(topology) => {
                 let is_its = later.record.text.rsplit(" · ").next() == Some(topology);
-                (is_its && newly_listed(later)?.next().is_some()).then_some("its list grew")
+                (is_its && list_change(later, &fault::ADDED).next().is_some())
+                    .then_some("its list grew")
             }
             Self::Note(line) => {
                 let is_over = *later.record.code == *NOTE_OVER;
@@ -205,7 +214,9 @@ impl<'a> Fault<'a> {
             Self::Health(place) if says(UNREADY[2], place) => Some(OVER),
             Self::Health(place) => is_forgotten(place.split(' ').next()?),
             Self::Unlisted(peer) if is_down(peer) => Some("disconnected"),
-            Self::Unlisted(peer) => newly_listed(later)?.any(|it| it == peer).then_some(LISTED),
+            Self::Unlisted(peer) => list_change(later, &fault::ADDED)
+                .any(|it| it == peer)
+                .then_some(LISTED),
             Self::OwnListing(topology) => says(fault::SELF_LISTED, topology).then_some(LISTED),
             Self::TakenOut => is_member().then_some(BACK),
             Self::Relinked(peer) => (is_down(peer) || is_member()).then_some(OVER),
@@ -218,17 +229,23 @@ impl<'a> Fault<'a> {
         }
     }
 
+    /// The topology that it is about. A source's id begins with that name.
+    fn topology(self) -> Option<&'a str> {
+        match self {
+            Self::Source(id) => id.split('/').next(),
+            Self::Answers(name) | Self::Missing(name) | Self::OwnListing(name) => Some(name),
+            _ => None,
+        }
+    }
+
+    /// Whether `later` names its peer after one of `titles`.
+    fn is_in(self, later: Seen<'_>, titles: &[&str]) -> bool {
+        matches!(self, Self::Unlinked(peer) if list_change(later, titles).any(|it| it == peer))
+    }
+
     /// Whether the records of other agents show its end too.
     const fn is_shared(self) -> bool {
         matches!(self, Self::Path(_) | Self::Guest(_))
-    }
-
-    /// Whether `later`, which reports it again, gives another reason than `line` did. The old fix
-    /// then no longer applies. Several lines tell of one path, and `kept_out` only adds an effect.
-    fn is_replaced(self, line: Seen<'_>, later: Seen<'_>) -> bool {
-        !self.is_shared()
-            && Line::split(line).what != Line::split(later).what
-            && !later.record.text.starts_with(EFFECTS[0])
     }
 }
 
@@ -237,14 +254,21 @@ pub(super) struct Ends<'a> {
     all: All<'a>,
     /// The records of each node, in order.
     own: BTreeMap<&'a str, Vec<Seen<'a>>>,
+    /// The faults that each record reports, by its index.
+    faults: Vec<Vec<Fault<'a>>>,
+    /// What became of each of them.
+    fates: BTreeMap<(usize, Fault<'a>), Fate>,
 }
 
 /// What became of one report.
+#[derive(Clone, Copy)]
 enum Fate {
     Ended(u64, &'static str),
     Lasts,
     /// It lasted until its agent stopped.
     Unwatched,
+    /// Its peer has left the list, and may come back.
+    Unlisted,
     Unreported,
 }
 
@@ -254,19 +278,32 @@ impl<'a> Ends<'a> {
         for &seen in all.0 {
             own.entry(seen.node).or_default().push(seen);
         }
-        Self { all, own }
+        let mut ends = Self {
+            all,
+            own,
+            faults: all.0.iter().copied().map(Fault::of).collect(),
+            fates: BTreeMap::new(),
+        };
+        // The latest first: a report has the fate of its repetition, so no search goes past that.
+        for &line in all.0.iter().rev() {
+            for &fault in &ends.faults[line.index] {
+                ends.fates
+                    .insert((line.index, fault), ends.fate(fault, line));
+            }
+        }
+        ends
     }
 
     /// The end of an incident that began `at` with `lines`, and the clause that tells it.
     pub(super) fn of(&self, at: u64, lines: &[Seen<'a>]) -> (End, String) {
         let (mut last, mut is_unwatched, mut is_unreported) = (None, false, false);
         for &line in lines {
-            for fault in Fault::of(line) {
-                match self.fate(fault, line) {
+            for &fault in &self.faults[line.index] {
+                match self.fates[&(line.index, fault)] {
                     Fate::Ended(at, how) => last = last.max(Some((at, how))),
                     Fate::Lasts => return (End::Open, String::new()),
                     Fate::Unwatched => is_unwatched = true,
-                    Fate::Unreported => is_unreported = true,
+                    Fate::Unlisted | Fate::Unreported => is_unreported = true,
                 }
             }
         }
@@ -301,12 +338,27 @@ impl<'a> Ends<'a> {
                 _ if later.node != line.node => {}
                 Kind::AgentStopped if matches!(fate, Fate::Lasts) => fate = Fate::Unwatched,
                 Kind::AgentStarted => (fate, until) = (Fate::Unreported, later.at + REPORTED_AGAIN),
-                _ if Fault::of(later).contains(&fault) => {
-                    until = u64::MAX;
-                    fate = match fault.is_replaced(line, later) {
-                        true => Fate::Unreported,
-                        false => Fate::Lasts,
+                _ if self.faults[later.index].contains(&fault) => {
+                    if fault.is_shared() || Line::split(line).what == Line::split(later).what {
+                        return self.fates[&(later.index, fault)];
+                    }
+                    // Another reason has another fix, but `kept_out` only adds an effect.
+                    let is_effect = later.record.text.starts_with(EFFECTS[0]);
+                    fate = if is_effect {
+                        Fate::Lasts
+                    } else {
+                        Fate::Unreported
                     };
+                    until = u64::MAX;
+                }
+                // The peer is no longer dialled, and a fixed list never confirms its removal.
+                Kind::Log if matches!(fate, Fate::Lasts) && fault.is_in(later, &fault::ABSENT) => {
+                    fate = Fate::Unlisted;
+                }
+                Kind::Log
+                    if matches!(fate, Fate::Unlisted) && fault.is_in(later, &fault::ADDED) =>
+                {
+                    fate = Fate::Lasts;
                 }
                 _ => {}
             }

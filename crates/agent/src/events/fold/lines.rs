@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use trunkline_cluster::phrases::{ABOUT_PEER, CANNOT_CONNECT};
+use trunkline_cluster::phrases::{ABOUT_PEER, CANNOT_CONNECT, EFFECTS};
 
 use super::end::End;
 use super::faults::{Ends, Line};
@@ -80,6 +80,11 @@ fn describe(draft: &mut Draft<'_>) {
     (draft.text, draft.fix) = match (first.record.event, line.what.strip_prefix(CANNOT_CONNECT)) {
         (Kind::AgentStarted, _) => (format!("the {agents} of {nodes} started"), ""),
         (Kind::AgentStopped, _) => (format!("the {agents} of {nodes} stopped"), ""),
+        // The peer of such a line is healthy.
+        (Kind::Log, _) if line.what.starts_with(EFFECTS[0]) => (
+            format!("{nodes}{}", &line.what[EFFECTS[0].len()..]),
+            line.fix,
+        ),
         (Kind::Log, Some(why)) => failed_dials(&draft.core, why),
         _ => {
             let texts = BTreeSet::from_iter(draft.core.iter().copied().map(statement));

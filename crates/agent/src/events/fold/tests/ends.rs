@@ -308,3 +308,36 @@ fn node_that_only_closed_the_connection_of_its_agent_has_not_ended() {
         &["the agent of a started", "a: not attached"],
     );
 }
+
+#[test]
+fn removal_of_a_topology_ends_only_its_own_faults() {
+    let failed = logged(0, "a@h", source_failed());
+    let begin = format!("{failed}; 5000 a@h note other - topology_removed");
+    assert_ends(&begin, "write it", "82000 a@h note web - topology_removed");
+}
+
+#[test]
+fn peer_that_has_left_the_list_has_no_fix_until_it_is_listed_again() {
+    let absent = Event::Listed {
+        topology: web(),
+        added: Vec::new(),
+        again: Vec::new(),
+        absent: vec![c()],
+        total: 2,
+    };
+    let records = [refused(0, "a@h", "c@h"), logged(20_000, "a@h", absent)].join("; ");
+    assert!(first(&records).text.ends_with("differ; no longer reported"));
+
+    let again = logged(40_000, "a@h", listed_again());
+    let text = first(&format!("{records}; {again}")).text;
+    assert!(text.ends_with(Reason::CookieMismatch.cure()), "{text}");
+}
+
+#[test]
+fn node_that_is_kept_out_does_not_blame_its_healthy_peer() {
+    let cause = "a@h and b@h can't connect".to_owned();
+    let (peer, reason) = (c(), Reason::KeptOut { cause });
+    let text = first(&logged(0, "a@h", Event::CannotConnect { peer, reason })).text;
+    assert!(text.starts_with("a@h: this node is alone"), "{text}");
+    assert!(!text.contains("c@h"), "{text}");
+}
