@@ -186,13 +186,13 @@ fn each_alert_and_alarm_has_its_fix_until_it_ends() {
         ("not attached (cookie_mismatch): the node refuses the agent's cookie", "a@h", "82000 a@h attached"),
     ];
     for (what, place, end) in table {
-        let line = format!("{what} · {place} · mend it");
-        assert_ends(&log(0, "a@h", true, false, &line), "mend it", end);
+        let line = format!("{what} · {place} · fix it");
+        assert_ends(&log(0, "a@h", true, false, &line), "fix it", end);
     }
 
     let mut records = parse("0 a alarm link_saturated c; 82000 a alarm_over link_saturated c");
-    records[0].1.text = "alarm: full · c · mend it".into();
-    assert_eq!(texts(&records[..1]), ["! a: alarm: full · c · mend it"]);
+    records[0].1.text = "alarm: full · c · fix it".into();
+    assert_eq!(texts(&records[..1]), ["! a: alarm: full · c · fix it"]);
     assert_eq!(texts(&records)[0], "! a: alarm: full · c; over after 82 s");
 }
 
