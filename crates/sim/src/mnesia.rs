@@ -1,9 +1,9 @@
-//! One Mnesia database, and what `crates/cluster/src/joining/sharing.rs` reads about it.
+//! One Mnesia database, and what `crates/cluster/src/joining/databases.rs` reads about it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use trunkline_proto::NodeName;
-use trunkline_reconcile::healing::Sharing;
+use trunkline_reconcile::healing::Database;
 
 use crate::shared::Shared;
 
@@ -40,19 +40,19 @@ impl Shared {
     }
 
     /// What the agent of `node` learns from its own node and from `peer`. A silent node says no.
-    pub(crate) fn ask_sharing(&self, node: usize, peer: usize) -> BTreeMap<NodeName, Sharing> {
+    pub(crate) fn ask_databases(&self, node: usize, peer: usize) -> BTreeMap<NodeName, Database> {
         let Mnesia { schema, marked, .. } = &self.mnesia;
         let answers = |it: usize| self.otp.responds(it) && self.otp.reaches(node, it);
         let is_member = schema.contains(&node) && answers(node);
         let theirs = if schema.contains(&peer) && (is_member || answers(peer)) {
-            Sharing::Mnesia
+            Database::Mnesia
         } else if marked.contains(&peer) && answers(peer) {
-            Sharing::BesideMnesia
+            Database::BesideMnesia
         } else {
-            Sharing::No
+            Database::No
         };
 
-        let ours = is_member.then_some((node, Sharing::Mnesia));
+        let ours = is_member.then_some((node, Database::Mnesia));
         let all = ours.into_iter().chain([(peer, theirs)]);
         all.map(|(it, said)| (self.names.of(it).clone(), said))
             .collect()

@@ -150,7 +150,7 @@ fn look(node: usize, name: &NodeName, age: Duration, shared: &mut Shared) -> Pro
         view.refused.extend(refused.clone());
     }
     if shared.mnesia.exists() && peer != node {
-        view.sharing = shared.ask_sharing(node, peer);
+        view.databases = shared.ask_databases(node, peer);
     }
 
     let took = QUICK + 2 * shared.load[peer] + SILENCE * u32::from(!view.silent.is_empty());

@@ -1,10 +1,10 @@
-//! The surveys of `crates/cluster/src/joining/sharing.rs`, which look for a database among the
+//! The surveys of `crates/cluster/src/joining/databases.rs`, which look for a database among the
 //! linked peers, and the mark that tells other agents of it.
 
 use std::time::Duration;
 
 use trunkline_proto::{Instant, NodeName};
-use trunkline_reconcile::healing::Sharing;
+use trunkline_reconcile::healing::Database;
 use trunkline_reconcile::healing::joiner::Input;
 
 use super::programs::relay;
@@ -59,7 +59,7 @@ impl JoinTask {
             if let Ok((peer, took)) = relay(self.node, route, Duration::ZERO, shared)
                 && shared.mnesia.schema.contains(&peer)
             {
-                let found = Box::new(Input::Sharing(name.clone(), Sharing::Mnesia));
+                let found = Box::new(Input::Database(name.clone(), Database::Mnesia));
                 let took = took + shared.otp.round_trip(self.node, peer);
                 self.wake(took, Done::Input(found), shared);
             }

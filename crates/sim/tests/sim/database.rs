@@ -23,8 +23,8 @@ fn is_noticed(falsify: fn(Input) -> Input, miss: &str) {
 /// The joiner doesn't learn what nodes say about a database.
 fn deaf(mut input: Input) -> Input {
     match &mut input {
-        Input::Sharing(..) => return Input::Timeout,
-        Input::Done(_, Outcome::Looked(Ok(Some(view)))) => view.sharing.clear(),
+        Input::Database(..) => return Input::Timeout,
+        Input::Done(_, Outcome::Looked(Ok(Some(view)))) => view.databases.clear(),
         _ => {}
     }
     input

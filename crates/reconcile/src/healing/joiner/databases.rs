@@ -10,7 +10,7 @@ use trunkline_proto::{Instant, NodeName};
 
 use super::{Joiner, Mode};
 use crate::healing::times::{BETWEEN_ATTEMPTS, LOOK_BESIDE_MNESIA, later};
-use crate::healing::{Sharing, View};
+use crate::healing::{Database, View};
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Databases {
@@ -21,7 +21,7 @@ pub(super) struct Databases {
 
 #[derive(Clone, Copy, Debug)]
 struct Said {
-    sharing: Sharing,
+    database: Database,
     /// When it is forgotten. `None` while the peer is linked, or an attempt at it runs.
     until: Option<Instant>,
 }
@@ -42,15 +42,15 @@ impl Joiner {
         self.databases.has_met_mnesia
     }
 
-    /// Whether our node answers [`Sharing::BesideMnesia`]. What it has from such an answer is not
+    /// Whether our node answers [`Database::BesideMnesia`]. What it has from such an answer is not
     /// passed on, or it would outlast the database.
     pub fn is_beside_mnesia(&self) -> bool {
-        self.peers_that(Sharing::Mnesia).next().is_some()
+        self.peers_that(Database::Mnesia).next().is_some()
     }
 
     /// Whether a linked peer has said that it shares Mnesia.
     pub fn is_linked_to_mnesia(&self) -> bool {
-        let mut members = self.peers_that(Sharing::Mnesia);
+        let mut members = self.peers_that(Database::Mnesia);
         members.any(|it| self.healing.links.contains(it))
     }
 
@@ -58,21 +58,21 @@ impl Joiner {
     /// would make a database of its own, or dial across a broken path.
     pub fn awaited_by_mnesia(&self) -> impl Iterator<Item = &NodeName> {
         let is_apart = !self.is_linked_to_mnesia();
-        let beside = self.peers_that(Sharing::BesideMnesia);
-        let peers = self.peers_that(Sharing::Mnesia);
+        let beside = self.peers_that(Database::BesideMnesia);
+        let peers = self.peers_that(Database::Mnesia);
         let peers = peers.chain(beside.filter(move |_| is_apart));
         peers.filter(|it| !self.healing.links.contains(*it))
     }
 
     /// Whether a linked peer has said that it shares a database. It can't once it is silent.
     pub(super) fn is_linked_to_database(&self) -> bool {
-        let mut members = self.peers_that(Sharing::Ra);
+        let mut members = self.peers_that(Database::Ra);
         self.is_linked_to_mnesia() || members.any(|it| self.healing.links.contains(it))
     }
 
-    fn peers_that(&self, sharing: Sharing) -> impl Iterator<Item = &NodeName> {
+    fn peers_that(&self, database: Database) -> impl Iterator<Item = &NodeName> {
         let peers = self.databases.peers.iter();
-        peers.filter_map(move |(peer, said)| (said.sharing == sharing).then_some(peer))
+        peers.filter_map(move |(peer, said)| (said.database == database).then_some(peer))
     }
 
     pub(super) fn mode(&self) -> Mode {
@@ -82,16 +82,16 @@ impl Joiner {
         }
     }
 
-    pub(super) fn note_sharing(&mut self, node: NodeName, sharing: Sharing) {
-        if sharing == Sharing::No {
+    pub(super) fn note_database(&mut self, node: NodeName, database: Database) {
+        if database == Database::No {
             return self.databases.forget(&node);
         }
         if node != self.healing.me {
             let until = None;
-            self.databases.peers.insert(node, Said { sharing, until });
+            self.databases.peers.insert(node, Said { database, until });
         }
 
-        if sharing == Sharing::Ra || self.has_met_mnesia() {
+        if database == Database::Ra || self.has_met_mnesia() {
             return;
         }
         self.databases.has_met_mnesia = true;
@@ -118,7 +118,7 @@ impl Joiner {
         }
     }
 
-    pub(super) fn expire_sharing(&mut self) {
+    pub(super) fn expire_databases(&mut self) {
         let now = self.healing.now;
         self.databases.peers.retain(|peer, said| {
             let is_there = self.healing.links.contains(peer) || self.dials.has(peer);

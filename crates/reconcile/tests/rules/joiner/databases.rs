@@ -1,6 +1,6 @@
 //! Beside a shared Mnesia database each join is tested, and the boot waits.
 
-use trunkline_reconcile::healing::Sharing;
+use trunkline_reconcile::healing::Database;
 
 use super::*;
 
@@ -12,7 +12,7 @@ fn beside_mnesia(broken: u8) -> impl Fn(&Job) -> Option<Outcome> {
             (job, &mut outcome)
             && *peer != node(5)
         {
-            view.sharing.insert(peer.clone(), Sharing::Mnesia);
+            view.databases.insert(peer.clone(), Database::Mnesia);
         }
         Some(outcome)
     }
@@ -25,14 +25,14 @@ fn awaited(agent: &Agent) -> BTreeSet<NodeName> {
 /// The answer of one peer may come before, between or after the other peers' turns.
 #[test]
 fn no_untested_dial_follows_a_peers_word_in_any_order() {
-    for sharing in [Sharing::Mnesia, Sharing::BesideMnesia] {
+    for database in [Database::Mnesia, Database::BesideMnesia] {
         for turn in [Input::Accepted, Input::Greeted] {
             for before_word in 1..=3 {
                 let mut agent = Agent::auto(&[], beside_mnesia(3));
                 let (early, late) = [1, 2, 3].split_at(before_word);
                 early.iter().for_each(|it| agent.tell(turn(node(*it))));
                 assert!(agent.joiner.may_dial(&node(1)));
-                agent.tell(Input::Sharing(node(1), sharing));
+                agent.tell(Input::Database(node(1), database));
                 late.iter().for_each(|it| agent.tell(turn(node(*it))));
 
                 let has_turn = |peer: &u8| !agent.dials(*peer).is_empty();
@@ -52,15 +52,15 @@ fn no_untested_dial_follows_a_peers_word_in_any_order() {
 
 #[test]
 fn own_database_has_joins_tested_and_ra_or_none_does_not() {
-    for (of, sharing, is_tested) in [
-        (5, Sharing::Mnesia, true),
-        (1, Sharing::Ra, false),
-        (1, Sharing::No, false),
+    for (of, database, is_tested) in [
+        (5, Database::Mnesia, true),
+        (1, Database::Ra, false),
+        (1, Database::No, false),
     ] {
         let mut agent = Agent::auto(&[], |_| None);
         agent.greet(&[1]);
-        agent.tell(Input::Sharing(node(of), sharing));
-        assert_eq!(agent.joiner.may_dial(&node(1)), !is_tested, "{sharing:?}");
+        agent.tell(Input::Database(node(of), database));
+        assert_eq!(agent.joiner.may_dial(&node(1)), !is_tested, "{database:?}");
         assert_eq!(awaited(&agent), nodes(&[]));
     }
 }
@@ -70,14 +70,14 @@ fn direct_joins_stay_direct() {
     let mut agent = Agent::auto(&[], |_| None);
     agent.tell(Input::Mode(Mode::Direct));
     agent.greet(&[1]);
-    agent.tell(Input::Sharing(node(1), Sharing::Mnesia));
+    agent.tell(Input::Database(node(1), Database::Mnesia));
     assert!(agent.joiner.may_dial(&node(1)));
 }
 
 #[test]
 fn silent_peer_is_dialled_late_beside_mnesia() {
     let mut agent = Agent::auto(&[], |_| None);
-    agent.tell(Input::Sharing(node(5), Sharing::Mnesia));
+    agent.tell(Input::Database(node(5), Database::Mnesia));
     agent.greet(&[1]);
     agent.run(60_000);
     assert_eq!(agent.dials(1), [15_000]);
@@ -87,7 +87,7 @@ fn silent_peer_is_dialled_late_beside_mnesia() {
 fn peer_that_waits_for_its_test_gets_the_late_deadline_too() {
     let mut agent = Agent::new(&[], |_| None);
     agent.greet(&[1]);
-    agent.tell(Input::Sharing(node(1), Sharing::Mnesia));
+    agent.tell(Input::Database(node(1), Database::Mnesia));
     agent.run(60_000);
     assert_eq!(agent.dials(1), [15_000]);
 }
@@ -152,11 +152,11 @@ fn boot_waits_for_each_member_until_it_is_linked_or_gone() {
 fn hearsay_holds_only_a_node_that_is_apart_and_is_not_passed_on() {
     let mut agent = Agent::new(&[], |_| None);
     agent.greet(&[1]);
-    agent.tell(Input::Sharing(node(1), Sharing::BesideMnesia));
+    agent.tell(Input::Database(node(1), Database::BesideMnesia));
     assert_eq!(awaited(&agent), nodes(&[1]));
     assert!(!agent.joiner.is_beside_mnesia());
 
     agent.tell(Input::Up(node(2)));
-    agent.tell(Input::Sharing(node(2), Sharing::Mnesia));
+    agent.tell(Input::Database(node(2), Database::Mnesia));
     assert_eq!(awaited(&agent), nodes(&[]));
 }

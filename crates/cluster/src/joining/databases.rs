@@ -7,11 +7,11 @@ use futures_util::future::join_all;
 use trunkline_etf::Term;
 use trunkline_node::{Node, RpcError};
 use trunkline_proto::NodeName;
-use trunkline_reconcile::healing::Sharing;
+use trunkline_reconcile::healing::Database;
 
 use super::steps::Steps;
 use crate::beam::calls::{ANSWER_LIMIT, Beam};
-use crate::beam::databases;
+use crate::beam::databases::ra_members;
 use crate::remote::eval::{Route, node_names};
 
 /// The `persistent_term` in which an agent says that its node is beside Mnesia. Agents of all
@@ -63,11 +63,11 @@ impl Said {
         })
     }
 
-    fn sharing(&self) -> Sharing {
+    fn database(&self) -> Database {
         match (self.db_nodes.len(), self.is_beside) {
-            (2.., _) => Sharing::Mnesia,
-            (_, true) => Sharing::BesideMnesia,
-            _ => Sharing::No,
+            (2.., _) => Database::Mnesia,
+            (_, true) => Database::BesideMnesia,
+            _ => Database::No,
         }
     }
 }
@@ -78,16 +78,16 @@ pub(super) async fn ask(
     caller: &Node,
     peer: &NodeName,
     limit: Duration,
-) -> BTreeMap<NodeName, Sharing> {
+) -> BTreeMap<NodeName, Database> {
     let ours = async {
         let own = own?;
         let said = Said::read(Route::new(&own.node, &own.name, limit)).await?;
         // Our own mark only repeats what the joiner knows.
-        (said.sharing() == Sharing::Mnesia).then_some((own.name.clone(), said.db_nodes))
+        (said.database() == Database::Mnesia).then_some((own.name.clone(), said.db_nodes))
     };
     let (ours, theirs) = tokio::join!(ours, Said::read(Route::new(caller, peer, limit)));
 
-    let mut all = BTreeMap::from_iter(theirs.map(|it| (peer.clone(), it.sharing())));
+    let mut all = BTreeMap::from_iter(theirs.map(|it| (peer.clone(), it.database())));
     if let Some((own, db_nodes)) = ours {
         // A member that boots may not have read its own schema yet.
         let member = db_nodes.contains(peer).then(|| peer.clone());
@@ -95,7 +95,7 @@ pub(super) async fn ask(
             member
                 .into_iter()
                 .chain([own])
-                .map(|it| (it, Sharing::Mnesia)),
+                .map(|it| (it, Database::Mnesia)),
         );
     }
     all
@@ -136,15 +136,15 @@ impl Surveys {
 
 impl Steps {
     /// Those of the linked `peers` that share a database.
-    pub(super) async fn survey(self, peers: Vec<NodeName>) -> Vec<(NodeName, Sharing)> {
+    pub(super) async fn survey(self, peers: Vec<NodeName>) -> Vec<(NodeName, Database)> {
         let me = self.me();
         let beam = Beam::of(self.caller(me), me);
         let ask = async |peer: NodeName| {
             let route = Route::new(&beam.node, me, ANSWER_LIMIT).to(&peer);
-            let (said, ra) = tokio::join!(Said::read(route), databases::ra_members(&beam, &peer));
-            match said?.sharing() {
-                Sharing::Mnesia => Some((peer, Sharing::Mnesia)),
-                _ => (!ra.ok()?.is_empty()).then_some((peer, Sharing::Ra)),
+            let (said, ra) = tokio::join!(Said::read(route), ra_members(&beam, &peer));
+            match said?.database() {
+                Database::Mnesia => Some((peer, Database::Mnesia)),
+                _ => (!ra.ok()?.is_empty()).then_some((peer, Database::Ra)),
             }
         };
         let answers = join_all(peers.into_iter().map(ask)).await;
