@@ -139,7 +139,6 @@ const CLUSTER: Layers = Layers {
         "cluster/work",
         "cluster/driver",
         "cluster/handle",
-        "cluster/first_round",
         "cluster/plan_questions",
         "cluster",
     ],

@@ -12,18 +12,19 @@
 //! Other commands find the second and the last in `/proc/net/unix`.
 //!
 //! Further routes are `GET /api/v1/records` for `events`, `GET /api/v1/flags` for `env`,
-//! `GET /api/v1/way?NODE` for every command that dials,
+//! `GET /api/v1/way?NODE` for every command that dials, `GET /api/v1/boot?SCHEMA,TAG` for `wait`,
 //! `POST /api/v1/reload`, for which the admin address requires the token, and `GET /api/v1/cookie`,
 //! `GET /api/v1/cookies` and `GET /api/v1/tls`, so that `nodes` and `ping` need neither a cookie
 //! nor TLS options in their environment. Only the socket's owner and root can open it. These users
 //! could also read the agent's environment in `/proc`.
 
+use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 use std::sync::Arc;
 use std::task::Context;
 use std::time::Duration;
 
 use axum::extract::State;
-use axum::http::Uri;
+use axum::http::{StatusCode, Uri};
 use axum::routing::get;
 use axum::{Json, Router};
 use tokio::net::UnixListener;
@@ -35,6 +36,7 @@ use crate::http;
 pub use crate::local_agent::{LocalAgent, LocalError, SilentAgent, served};
 pub use crate::os::{Folders, is_isolated};
 use crate::release::RemoteFlags;
+use crate::status::boot::{BootStatus, parse_schema};
 pub use crate::status::way::Way;
 use crate::tls::TlsFiles;
 use crate::view::LiveView;
@@ -57,6 +59,7 @@ pub(crate) fn routes(
     tls_files: Option<TlsFiles>,
 ) -> Router {
     Router::new()
+        .route("/api/v1/boot", get(boot))
         .route("/api/v1/cookie", get(cookie))
         .route("/api/v1/cookies", get(cookies))
         .route("/api/v1/flags", get(async move || Json(flags)))
@@ -64,6 +67,25 @@ pub(crate) fn routes(
         .route("/api/v1/way", get(way))
         .with_state(Arc::clone(view))
         .merge(admin::routes(Arc::clone(view)))
+}
+
+/// What the boot of a node with that schema does, and a tag. While the request has the same tag, the
+/// answer waits for a change.
+async fn boot(
+    State(view): State<Arc<LiveView>>,
+    uri: Uri,
+) -> Result<Json<(BootStatus, u64)>, StatusCode> {
+    let query = uri.query().and_then(|it| it.split_once(','));
+    let query = query.and_then(|(schema, tag)| Some((parse_schema(schema)?, tag.parse().ok())));
+    let (schema, known) = query.ok_or(StatusCode::BAD_REQUEST)?;
+    let mut standing = view.status.cluster.standing();
+    loop {
+        let boot = BootStatus::new(&standing.borrow_and_update(), schema);
+        let tag = BuildHasherDefault::<DefaultHasher>::new().hash_one(&boot);
+        if known != Some(tag) || standing.changed().await.is_err() {
+            return Ok(Json((boot, tag)));
+        }
+    }
 }
 
 async fn cookie(State(view): State<Arc<LiveView>>) -> Vec<u8> {

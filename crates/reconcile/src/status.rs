@@ -232,7 +232,7 @@ impl Engine {
         members.all(|member| member.presence.is_missing())
     }
 
-    fn state(&self, node: &NodeName, peer: &Peer) -> PeerState {
+    pub(crate) fn state(&self, node: &NodeName, peer: &Peer) -> PeerState {
         if self.links.contains_key(node) {
             return if peer.unlisted.is_some() {
                 PeerState::UnlistedButConnected
@@ -258,7 +258,7 @@ impl Engine {
     }
 
     /// The worst result of all topologies.
-    fn verdict(&self, peer: &Peer) -> Verdict {
+    pub(crate) fn verdict(&self, peer: &Peer) -> Verdict {
         let mut worst = Verdict::Unchecked;
         for member in self.members(peer) {
             match member.health.verdict {

@@ -1,17 +1,11 @@
-//! The boot of a node that has loaded Mnesia, as `elixir/lib/trunkline/mnesia.ex` holds it.
-
-use std::time::Duration;
+//! The boot of a node that has loaded Mnesia, as `elixir/lib/trunkline/boot.ex` holds it.
 
 use trunkline_proto::Instant;
+use trunkline_reconcile::standing::{self, Schema};
 
+use crate::agent::AWAIT;
 use crate::fault::Cluster as _;
 use crate::world::World;
-
-/// The package's default for `await`.
-const AWAIT: Duration = Duration::from_secs(5);
-
-/// The time between two questions to the agent.
-const PAUSE: Duration = Duration::from_millis(100);
 
 /// A boot that is not released yet.
 #[derive(Clone, Copy, Debug)]
@@ -24,8 +18,8 @@ pub(crate) struct Boot {
 enum Stage {
     /// It waits for the agent's first round, until then at most.
     FirstRound(Instant),
-    /// It asks the agent again then.
-    Held(Instant),
+    /// It waits until the standing lets it go on.
+    Held,
     /// It waits for `global:sync/0`.
     Syncing,
 }
@@ -39,20 +33,22 @@ impl Boot {
     }
 
     /// Takes the next step. Returns whether the boot is released.
-    pub(crate) fn go_on(&mut self, world: &World) -> bool {
-        let Some(agent) = world.agent(self.node) else {
+    pub(crate) fn go_on(&mut self, world: &mut World) -> bool {
+        use standing::Boot::{Goes, Waits};
+
+        let Some(standing) = world.standing(self.node) else {
             return true;
         };
         let (now, otp) = (world.now(), world.otp());
-        let has_round_ended = || agent.has_ended_first_round(now);
         let mut peers = otp.links(self.node).filter(|it| otp.is_alive(*it));
-        self.stage = match self.stage {
-            Stage::FirstRound(until) if now < until && !has_round_ended() => return false,
-            Stage::Held(until) if now < until => return false,
-            Stage::Syncing => return peers.all(|it| otp.sees_names_of(self.node, it)),
-            _ if agent.holds_boot() => Stage::Held(now + PAUSE),
-            Stage::FirstRound(_) if !has_round_ended() => return true,
-            _ => Stage::Syncing,
+        self.stage = match (self.stage, standing.boot(Schema::New)) {
+            (Stage::FirstRound(until), _) if now < until && !standing.has_round_ended => {
+                return false;
+            }
+            (Stage::FirstRound(_), Waits) => return true,
+            (Stage::Syncing, _) => return peers.all(|it| otp.sees_names_of(self.node, it)),
+            (_, Goes(_)) => Stage::Syncing,
+            _ => Stage::Held,
         };
         false
     }

@@ -36,6 +36,8 @@ pub struct Database {
     pub newcomers: Vec<Newcomer>,
     /// When one of the other nodes dies for good, and how.
     pub death: Option<(Duration, Fault)>,
+    /// A fault that may begin while a boot is held.
+    pub mishap: Option<TimedFault>,
 }
 
 /// A node that starts beside a running fleet.
@@ -60,6 +62,7 @@ impl Database {
                 members: random.members(nodes),
                 newcomers: Vec::new(),
                 death: None,
+                mishap: None,
             };
         }
 
@@ -86,6 +89,56 @@ impl Database {
             members,
             newcomers,
             death,
+            mishap: None,
+        }
+    }
+
+    /// A newcomer beside two members. Its network comes late. Or it can't reach one member, and its
+    /// agent restarts, or the other member is cut off from it too.
+    pub fn with_mishap(seed: u64) -> Self {
+        let mut random = Generator::new(seed);
+        let timed = |begins, lasts, fault| TimedFault {
+            begins,
+            lasts,
+            fault,
+        };
+        let broken = timed(
+            Duration::ZERO,
+            random.seconds(30, 50),
+            Fault::Broken(vec![(2, 1)]),
+        );
+        let (begins, lasts) = (random.seconds(4, 12), random.seconds(1, 15));
+        let (fault, mishap) = match random.from(1, 3) {
+            1 => (
+                timed(
+                    Duration::ZERO,
+                    random.seconds(2, 11),
+                    Fault::Partition(vec![2]),
+                ),
+                None,
+            ),
+            2 => (broken, Some(Fault::AgentRestart(2))),
+            _ => (broken, Some(Fault::Broken(vec![(2, 0)]))),
+        };
+        let scenario = Scenario {
+            otp: OtpConfig::new(3),
+            source: [Source::Api, Source::Dns][random.from(0, 1)],
+            dead_after: None,
+            faults: vec![fault],
+            cannot_knock: None,
+            ..Scenario::outage(seed)
+        };
+        let newcomer = Newcomer {
+            node: 2,
+            begins: Duration::from_secs(1),
+            has_mnesia: true,
+        };
+        Self {
+            scenario,
+            members: [0, 1].into(),
+            newcomers: vec![newcomer],
+            death: None,
+            mishap: mishap.map(|fault| timed(begins, lasts, fault)),
         }
     }
 
@@ -159,10 +212,12 @@ impl Database {
         let mut faults = self.scenario.faults.clone();
         let last = faults.iter().map(|it| it.lasts).max().unwrap_or_default();
         faults.iter().for_each(|it| world.begin(&it.fault));
+        world.track_standings();
 
         let mut wrong = Vec::new();
         let mut coming = self.newcomers.clone();
         let mut death = self.death.clone();
+        let mut mishap = self.mishap.clone();
         let mut boots = Vec::new();
         while !(faults.is_empty() && coming.is_empty() && boots.is_empty()) {
             world.run(world.now() + STEP);
@@ -172,6 +227,11 @@ impl Database {
             }
             if let Some((_, fault)) = death.take_if(|(at, _)| *at <= age) {
                 world.begin(&fault);
+            }
+            if let Some(mut timed) = mishap.take_if(|it| it.begins <= age) {
+                world.begin(&timed.fault);
+                timed.lasts += age;
+                faults.push(timed);
             }
             for new in coming.extract_if(.., |it| it.begins <= age) {
                 world.begin(&Fault::Arrival(new.node));

@@ -16,6 +16,8 @@ pub(crate) struct Mnesia {
     pub(crate) booting: BTreeSet<usize>,
     /// The nodes in which an agent has noted that they are beside Mnesia.
     pub(crate) marked: BTreeSet<usize>,
+    /// The members that an agent has left in each node.
+    pub(crate) remembered: BTreeMap<usize, BTreeSet<NodeName>>,
 }
 
 impl Mnesia {

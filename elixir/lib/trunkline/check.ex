@@ -1,6 +1,6 @@
 defmodule Trunkline.Check do
   @moduledoc false
-  # Has the binary judge a child's topologies. `--check` in crates/cli/src/verb/elixir_port.rs is the other end.
+  # Has the binary judge a child's topologies. `--check` in crates/cli/src/verb/elixir_port/mod.rs is the other end.
 
   require Trunkline.Log, as: Log
 

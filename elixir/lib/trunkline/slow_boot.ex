@@ -8,14 +8,13 @@ defmodule Trunkline.SlowBoot do
   # A boot takes up to this many round trips to its farthest peer. A longer delay has another cause.
   @round_trips 32
 
-  @doc "Takes the agent's answers to `:round` and `:round_trip`. Returns what has not ended, and the advice."
-  @spec explain(term(), term(), non_neg_integer(), Path.t()) :: {String.t(), String.t()}
-  def explain({:ok, :awaits_dial}, _round_trip, _limit, binary) do
-    {"a source has failed and no peer has dialled",
-     "the node joins when the source answers or a peer dials; run #{binary} status for the source's error"}
-  end
+  @doc "Takes the agent's answer to `:round`, and the standing. Returns what has not ended, and the advice."
+  @spec explain(term(), map(), non_neg_integer(), Path.t()) :: {String.t(), String.t()}
+  def explain(_round, %{boot: %{cause: cause, fix: fix, step: step}}, _limit, binary)
+      when is_binary(cause) and step != :goes,
+      do: {cause, "#{fix}; run #{binary} status for the details"}
 
-  def explain(round, {:ok, %{node: node, ms: ms}}, limit, binary) when ms >= @slow do
+  def explain(round, %{round_trip: %{node: node, ms: ms}}, limit, binary) when ms >= @slow do
     {what, advice} = delay(round, limit, binary)
     line = "the line to #{node} is slow, with a round trip of #{ms} ms"
 
@@ -24,7 +23,7 @@ defmodule Trunkline.SlowBoot do
       else: {what, "#{line}, but that alone takes less time; #{advice}"}
   end
 
-  def explain(round, _round_trip, limit, binary), do: delay(round, limit, binary)
+  def explain(round, _standing, limit, binary), do: delay(round, limit, binary)
 
   defp delay({:ok, :syncing}, limit, binary) do
     {"global has not exchanged names with the peers",

@@ -78,7 +78,13 @@ async fn ready(State(view): State<Arc<LiveView>>) -> (StatusCode, String) {
     let mut status = view.status();
     let health = view.health();
     show_planned(&mut status, &health);
-    let answer = readiness(&status, view.status.min_nodes.load(Relaxed));
+    let mut answer = readiness(&status, view.status.min_nodes.load(Relaxed));
+    if view.status.cluster.standing().borrow().is_unready {
+        answer.0 = StatusCode::SERVICE_UNAVAILABLE;
+        answer
+            .1
+            .insert_str(0, "the node is kept out of a larger cluster (kept_out)\n");
+    }
     let is_unready = view.status.unready_when_silent.load(Relaxed);
     with_silence(answer, &health, is_unready)
 }

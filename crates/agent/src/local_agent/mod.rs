@@ -14,12 +14,14 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::UnixStream;
 use tokio::time::timeout;
 use trunkline_proto::{Cookie, NodeName};
+use trunkline_reconcile::standing::Schema;
 use zeroize::Zeroizing;
 
 pub(crate) use self::claim::Claim;
 pub use self::claim::served;
 use crate::os::{Folders, is_foreign, path_in};
 use crate::release::{RemoteFlags, name_at};
+use crate::status::boot::{BootStatus, schema_name};
 use crate::status::health::Health;
 use crate::status::way::Way;
 use crate::status::{AgentStatus, FullStatus};
@@ -304,6 +306,25 @@ impl LocalAgent {
     /// The same agent with its present status.
     pub async fn again(&self) -> io::Result<Self> {
         Self::at(&self.socket, TIMEOUT).await
+    }
+
+    /// What the boot of its node does, and a tag. With the tag of an earlier answer it waits for a
+    /// change, without a limit. `None` if the agent is of the first release, which doesn't say.
+    ///
+    /// # Errors
+    /// When the agent has ended, or gives no first answer.
+    pub async fn boot(
+        &self,
+        schema: Schema,
+        after: Option<u64>,
+    ) -> io::Result<Option<(BootStatus, u64)>> {
+        let tag = after.map(|it| it.to_string()).unwrap_or_default();
+        let path = format!("/api/v1/boot?{},{tag}", schema_name(schema));
+        let limit = after.map_or(TIMEOUT, |_| Duration::MAX);
+        match ask(&self.socket, "GET", &path, limit).await? {
+            (404, _) => Ok(None),
+            (_, body) => Ok(serde_json::from_slice(&body)?),
+        }
     }
 
     /// The cookie with which the agent reaches its node.

@@ -2,6 +2,7 @@
 //! types. Later versions may add keys, so readers must ignore unknown ones.
 
 mod alone;
+pub mod boot;
 pub(crate) mod health;
 mod held_back;
 pub(crate) mod way;
@@ -90,6 +91,9 @@ pub(crate) struct FullStatus {
     #[serde(flatten)]
     pub(crate) status: AgentStatus,
     pub(crate) first_round_ended: bool,
+    /// The name of the node's place. An agent of the first release doesn't send it.
+    #[serde(default)]
+    pub(crate) standing: String,
     pub(crate) health: Health,
     /// The page's default port, if other nodes on this host may be pinned to it.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -5,7 +5,6 @@ pub(crate) mod change;
 mod driver;
 pub(crate) mod epmd;
 mod event;
-mod first_round;
 mod handle;
 mod images;
 mod new_app;

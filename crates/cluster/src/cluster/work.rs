@@ -15,6 +15,7 @@ use trunkline_node::Resolve;
 use trunkline_proto::{Creation, NodeName, Reason, Step};
 use trunkline_reconcile::boot::Caution;
 use trunkline_reconcile::evidence::TopologyId;
+use trunkline_reconcile::standing::Test;
 use trunkline_reconcile::{Action, Attempt, Dial};
 
 use crate::member::{Member, MemberError};
@@ -39,6 +40,8 @@ pub(crate) enum Done {
     Look(NodeName, Result<Creation, Reason>),
     Leave(TopologyId, Result<(), String>),
     Agents(NodeName, BTreeMap<NodeName, bool>),
+    /// Whether the host was silent.
+    Test(Test, bool),
     /// The list of links, and the attachment in which it was requested.
     Links(u64, Result<BTreeSet<NodeName>, MemberError>),
     /// The member had time to restart since it disappeared. Has the number of its last attachment.
@@ -181,6 +184,17 @@ impl Work {
         let member = Arc::clone(&self.member);
         let lost = Done::Links(time, Err(MemberError::Detached));
         caught(async move { Done::Links(time, member.links().await) }, lost)
+    }
+
+    /// Tests whether a peer's host answers.
+    pub(crate) fn test(&self, test: Test) -> BoxFuture<'static, Done> {
+        let member = Arc::clone(&self.member);
+        let lost = Done::Test(test.clone(), false);
+        let work = async move {
+            let is_silent = member.is_silent(&test).await;
+            Done::Test(test, is_silent)
+        };
+        caught(work, lost)
     }
 
     fn check(&self, topology: TopologyId, target: Dial) -> BoxFuture<'static, Done> {

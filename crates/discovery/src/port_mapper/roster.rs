@@ -28,6 +28,9 @@ const MARGIN: Duration = Duration::from_millis(100);
 /// The wait between two requests to a host that doesn't answer. It doubles from the first to the
 /// second value.
 const SILENT: [Duration; 2] = [Duration::from_secs(5), Duration::from_secs(30)];
+/// While no other host has answered, the silence may be our own network's. A host is then asked at each
+/// poll, until it has failed this often. That takes longer than a booting node waits for silent hosts.
+const DOUBTED: u32 = 8;
 /// How long a new host can stay without an answer before it is reported, because it may be booting.
 const BOOTING: Duration = Duration::from_secs(15);
 /// The time that a deploy has to restart or unlist a host, as in the engine.
@@ -210,6 +213,9 @@ impl Seen {
         let round = self.round;
         let first = self.round == 1;
 
+        let is_heard = |(name, host): (&String, &Host)| host.answered && own != Some(name);
+        let is_cut_off = own.is_some() && !self.hosts.iter().any(is_heard);
+
         let mut due = Vec::new();
         for name in hosts {
             let host = self.hosts.entry(name.clone()).or_insert_with(|| Host {
@@ -230,9 +236,11 @@ impl Seen {
                 round,
             });
             host.round = round;
-            if !host.asking && host.next <= now {
+            let is_doubted = is_cut_off && host.failures < DOUBTED;
+            if !host.asking && (host.next <= now || is_doubted) {
                 host.asking = true;
-                due.push((name.clone(), host.names.clone(), host.is_silent()));
+                let was_silent = host.is_silent() && !is_doubted;
+                due.push((name.clone(), host.names.clone(), was_silent));
             }
         }
 

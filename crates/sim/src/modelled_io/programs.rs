@@ -6,10 +6,12 @@ use std::time::Duration;
 use trunkline_proto::{Instant, NodeName, Reason, Step};
 use trunkline_reconcile::healing::joiner::{CLOSED, Job, Outcome};
 use trunkline_reconcile::healing::{Ask, Claims, View};
+use trunkline_reconcile::standing::Owner;
 
 use super::watch;
 use crate::agent::{Seen, probe};
 use crate::shared::Shared;
+use crate::singleton;
 
 /// How long a program takes if every node answers.
 pub(super) const QUICK: Duration = Duration::from_millis(5);
@@ -151,6 +153,15 @@ fn look(node: usize, name: &NodeName, age: Duration, shared: &mut Shared) -> Pro
     }
     if shared.mnesia.exists() && peer != node {
         view.databases = shared.ask_databases(node, peer);
+    }
+    let owners = shared.copies.iter();
+    for owner in owners.filter(|it| **it != node && peer != node && members.contains(it)) {
+        let runs = if answers(owner) {
+            Owner::Runs
+        } else {
+            Owner::Tries
+        };
+        view.singletons.insert(singleton::name(), runs);
     }
 
     let took = QUICK + 2 * shared.load[peer] + SILENCE * u32::from(!view.silent.is_empty());

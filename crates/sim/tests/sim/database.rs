@@ -57,3 +57,12 @@ fn stopped_machine_that_stays_is_noticed() {
     };
     is_noticed(none_stopped, "keeps its link");
 }
+
+#[test]
+fn boot_outlasts_a_late_network_and_restarts_of_its_agent_or_of_a_member() {
+    for seed in 0..sample(300) {
+        let database = Database::with_mishap(seed);
+        let wrong = database.check(Rule::Auto);
+        assert!(wrong.is_empty(), "{seed}: {wrong:?}\n{database:?}");
+    }
+}

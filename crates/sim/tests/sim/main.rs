@@ -9,5 +9,6 @@ mod recordings;
 #[path = "../../../etf/tests/etf/sample.rs"]
 mod sample;
 mod scenarios;
+mod singleton;
 mod watch;
 mod yardstick;

@@ -7,9 +7,10 @@ use futures_util::future::BoxFuture;
 use tokio::time::{Instant, timeout_at};
 use tokio_util::sync::CancellationToken;
 use trunkline_discovery::Env;
-use trunkline_node::probe::ProbeConfig;
+use trunkline_etf::{Atom, Pid};
 use trunkline_node::{NodeEvents, NodeType, Target};
 use trunkline_proto::NodeName;
+use trunkline_reconcile::standing::{Place, Rules, Standing};
 use trunkline_reconcile::{PeerState, Verdict};
 
 use super::Shared;
@@ -52,7 +53,8 @@ impl Node {
     ///
     /// The first round has ended when every source has answered or failed, and every listed peer is
     /// connected, has been tried once, or is on a host that doesn't answer. So the first node of a
-    /// cluster goes on as soon as it has the list. After 5 s this logs a warning and returns, and
+    /// cluster goes on as soon as it has the list. If every listed host is silent, the round goes on,
+    /// except on Fly.io. After 5 s this logs a warning and returns, and
     /// the node keeps connecting. Further calls return at once, until the next `join`.
     ///
     /// On Fly.io a topology of the node's own app first waits up to 3 s for DNS to list this machine.
@@ -63,14 +65,21 @@ impl Node {
         }
 
         let deadline = Instant::now() + FIRST_ROUND_LIMIT;
-        let probing = &self.shared.probing;
-        if let Some(cluster) = self.shared.cluster()
-            && let round = cluster.first_round(tested_port(probing), &*probing.resolver)
-            && timeout_at(deadline, round).await.is_err()
+        let has_ended =
+            |it: &Standing| it.has_round_ended && !it.dials.iter().any(|it| it.are_open);
+        if let Some(mut standing) = self.shared.cluster().map(Cluster::standing)
+            && timeout_at(deadline, standing.wait_for(has_ended))
+                .await
+                .is_err()
         {
+            let cause = match standing.borrow().place {
+                Place::BesideSilence => {
+                    "no listed peer has answered; if those hosts run, check the firewall or NetworkPolicy of this one"
+                }
+                _ => "a source or a peer is slow; if it fails, a later line has the cause",
+            };
             tracing::warn!(
-                "the first round of connects has not ended after {FIRST_ROUND_LIMIT:?}, the program goes on · {} · \
-                 a source or a peer is slow; if it fails, a later line has the cause",
+                "the first round of connects has not ended after {FIRST_ROUND_LIMIT:?}, the program goes on · {} · {cause}",
                 self.name()
             );
         } else if !self.shared.options.hidden
@@ -98,6 +107,10 @@ impl Node {
             dead_after: self.shared.options.dead_after,
             env: Env::from_process(),
             allows_guest: true,
+            standing: Rules {
+                follows_dials: true,
+                ..Rules::default()
+            },
             ..ClusterConfig::new(Vec::new())
         };
         config.engine.connect_timeout = self.shared.probing.timeout;
@@ -171,15 +184,21 @@ impl Peers for Weak<Shared> {
             return View::default();
         };
 
-        let engine = cluster.status().engine;
-        let sources = Vec::from_iter(engine.topologies.iter().flat_map(|it| &it.sources));
+        let Standing { claims, dials, .. } = cluster.standing().borrow().clone();
+        let dials = dials.unwrap_or_default();
         let connected = node.core().connected();
-        let missing = engine.peers.iter();
-        let missing = missing.filter(|it| !connected.contains(&it.node));
         View {
-            is_blind: !sources.is_empty() && sources.iter().all(|it| it.age.is_none()),
-            is_minority: is_minority(node.list().len(), missing.count()),
-            is_stale: engine.links.iter().any(|it| !connected.contains(it)),
+            claims,
+            is_dialling: dials.are_open,
+            is_blind: dials.is_blind,
+            is_minority: is_minority(node.list().len(), dials.missing),
+            is_stale: dials.links.iter().any(|it| !connected.contains(it)),
+        }
+    }
+
+    fn set_trial(&self, name: &Atom, pid: Option<Pid>) {
+        if let Some(cluster) = self.upgrade().as_deref().and_then(Shared::cluster) {
+            cluster.set_trial(name, pid);
         }
     }
 
@@ -188,25 +207,20 @@ impl Peers for Weak<Shared> {
         self.upgrade().and_then(failing).unwrap_or_default()
     }
 
-    fn link_change(&self) -> BoxFuture<'static, ()> {
-        let events = self.upgrade().map(|shared| shared.core.monitor_nodes());
+    fn change(&self) -> BoxFuture<'static, ()> {
+        let shared = self.upgrade();
+        let standing = shared
+            .as_deref()
+            .and_then(Shared::cluster)
+            .map(Cluster::standing);
+        let links = shared.map(|it| it.core.monitor_nodes());
+        let link = async move { links?.next().await };
+        let standing = async move { standing?.changed().await.ok() };
         Box::pin(async move {
-            match events {
-                Some(mut events) => drop(events.next().await),
-                None => std::future::pending().await,
-            }
-        })
-    }
-
-    fn round(&self) -> BoxFuture<'static, ()> {
-        let parts = self.upgrade().and_then(|shared| {
-            let cluster = shared.cluster()?.clone();
-            Some((cluster, shared.probing.clone(), shared.stopped.clone()))
-        });
-        Box::pin(async move {
-            if let Some((cluster, probing, stopped)) = parts {
-                let round = cluster.round_before_claim(tested_port(&probing), &*probing.resolver);
-                stopped.run_until_cancelled(round).await;
+            tokio::select! {
+                Some(_) = link => {}
+                Some(()) = standing => {}
+                else => std::future::pending().await,
             }
         })
     }
@@ -225,11 +239,6 @@ impl Peers for Weak<Shared> {
 /// Takes the number of visible links, and of peers without a link.
 const fn is_minority(links: usize, missing: usize) -> bool {
     links == 0 || links < missing
-}
-
-/// The port at which a round tests whether a peer's host answers.
-fn tested_port(probing: &ProbeConfig) -> u16 {
-    probing.peer_port.unwrap_or(probing.epmd_port)
 }
 
 fn failures(cluster: &Cluster) -> Vec<String> {

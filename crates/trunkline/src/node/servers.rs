@@ -63,9 +63,9 @@ impl Node {
     /// has links can hold it up for a minute. So calls can fail after this has returned, also on a
     /// node that is far from its peers.
     ///
-    /// A listed host that is dead costs a lone node 1.3 s. It costs that again for each
-    /// further singleton, and after the program's own `wait_for_first_round`. A node whose sources
-    /// give no answer waits 5 s for a peer's dial. One whose topology is off doesn't wait.
+    /// If every listed host is silent at a boot, the server waits up to 15 s for an answer, and on Fly.io
+    /// 1.3 s. A node whose sources give no answer waits 5 s for a peer's dial. One whose topology is off
+    /// doesn't wait.
     ///
     /// | when | the server |
     /// |---|---|
@@ -75,6 +75,7 @@ impl Node {
     /// | its `init` fails or panics | frees the name, and this node tries again after 2 s. Failed starts in a row are one restart. When this node has spent a minute on them, `run` fails |
     /// | another node returns from a drop | stays. That node claims no name until it has met its peers again. While its mesh has at most half of the listed nodes, it waits up to 5 s for the others |
     /// | it ends normally under [`Restart::transient`] | moves to another node, and doesn't restart on this one |
+    /// | a broken path keeps a node out | runs in the larger mesh. The node that is kept out stands by, or ends its copy, while it reads there that the name is taken |
     /// | the cluster splits | runs once on each side. When the sides join, one terminates for the reason `:shutdown`. That is no restart, and the other one runs no `init` again |
     /// | a node's source fails at its boot, and no peer dials it within the 5 s | also starts on that node, as in a split |
     ///

@@ -4,8 +4,9 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 use trunkline_etf::{Pid, Term};
 use trunkline_node::global::{Global, GlobalError};
+use trunkline_reconcile::standing::{Claims, Singleton};
 
-use super::meeting::{Deadlines, FIRST_ROUND_LIMIT, Name, Peers, meet};
+use super::meeting::{Deadlines, FIRST_ROUND_LIMIT, Name, Peers, meet, until};
 
 /// What a claim needs to know of the node's links.
 pub(crate) struct Claimant {
@@ -18,7 +19,7 @@ pub(crate) struct Claimant {
 }
 
 impl Claimant {
-    /// Returns when `pid` has the name. After `None` the node is ending its links, and `pid` must
+    /// Returns when `pid` has the name. After `None` the node is losing its links, and `pid` must
     /// end, because it may have the name.
     pub(super) async fn claim(
         &mut self,
@@ -28,17 +29,26 @@ impl Claimant {
     ) -> Option<Result<(), GlobalError>> {
         self.returns.wait_for(|count| *count == 0).await.ok();
 
+        let key = Singleton(name.to_vec());
         let claim = async {
             loop {
                 self.has_had_names |= global.whereis(name).is_some();
                 global.wait_for_owner(name, |owner| owner.is_none()).await?;
 
+                stand_by(&*self.peers, name).await;
+                if global.whereis(name).is_some() {
+                    continue;
+                }
+
                 // The owner may still run: `global` also cuts healthy links.
                 let is_taken = || global.whereis(name).is_some();
-                let found = meet(&*self.peers, self.until, is_taken).await;
+                let found = meet(&*self.peers, &key, self.until, is_taken).await;
+                if found == Name::Barred {
+                    continue;
+                }
                 let is_first = !std::mem::replace(&mut self.has_had_names, true);
                 match found {
-                    Name::Taken => continue,
+                    Name::Taken | Name::Barred => continue,
                     // A dead member blocks a newcomer's first names for up to a minute.
                     Name::Unknown if is_first => match global.sync().await {
                         Err(why @ GlobalError::NotSynced(_)) => {
@@ -70,12 +80,35 @@ impl Claimant {
             claimed = claim => Some(claimed),
         };
 
-        let claimed = claimed.filter(|_| *self.returns.borrow() == 0);
+        // The claim may have waited for a dead link, whose end has left this node outside.
+        let may_start = *self.returns.borrow() == 0 && self.peers.view().claims.allow(&key);
+        let claimed = claimed.filter(|_| may_start);
         if claimed.is_none() {
             self.until.minority = Instant::now() + FIRST_ROUND_LIMIT;
         }
         claimed
     }
+
+    /// Returns when a mesh that outranks the node's own runs this singleton.
+    pub(super) async fn runs_elsewhere(&self, name: &Term) {
+        let key = Singleton(name.to_vec());
+        until(&*self.peers, |claims| claims.end(&key)).await;
+    }
+}
+
+/// Returns when the standing allows a claim.
+async fn stand_by(peers: &dyn Peers, name: &Term) {
+    let key = Singleton(name.to_vec());
+    let mut is_logged = false;
+    let allows = |claims: &Claims| {
+        if claims.taken.contains_key(&key) && !std::mem::replace(&mut is_logged, true) {
+            tracing::info!(
+                "a singleton stands by, because nodes that this one has not joined have it · {name}"
+            );
+        }
+        claims.allow(&key)
+    };
+    until(peers, allows).await;
 }
 
 fn warn_of_failing_checks(peers: &dyn Peers, name: &Term) {

@@ -1,20 +1,20 @@
 //! The one wait before a claim. At a boot, after a drop and before a takeover, a name may only look
-//! free. So the node first meets every peer that can be reached, and gets its names.
+//! free. So the node first meets every peer that can be reached, and gets its names. It
+//! also stands by while its standing says so.
 
 use std::time::Duration;
 
 use futures_util::future::{BoxFuture, FutureExt as _};
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, sleep_until, timeout};
+use trunkline_etf::{Atom, Pid};
 use trunkline_proto::NodeName;
+use trunkline_reconcile::standing::{Claims, Singleton};
 
 /// How long a program waits to meet its peers, as with the Elixir package.
 pub(crate) const FIRST_ROUND_LIMIT: Duration = Duration::from_secs(5);
 
 /// A dial at a round trip of 300 ms takes about 7 s, with its probe and the exchange of names.
 const LIMIT: Duration = Duration::from_secs(15);
-
-/// How often the node looks again.
-const INTERVAL: Duration = Duration::from_millis(10);
 
 /// What the wait needs of a node.
 pub(crate) trait Peers: Send + Sync {
@@ -25,20 +25,22 @@ pub(crate) trait Peers: Send + Sync {
         Vec::new()
     }
 
-    /// Returns when a visible link has begun or ended since this call.
-    fn link_change(&self) -> BoxFuture<'static, ()>;
+    /// Shows other nodes that the singleton only tries to start, while `pid` has its name.
+    fn set_trial(&self, _name: &Atom, _pid: Option<Pid>) {}
 
-    /// Returns when each listed peer has a link, has been tried since its last one, or is on a
-    /// silent host.
-    fn round(&self) -> BoxFuture<'static, ()>;
+    /// Returns when the standing has changed since this call, or a visible link has begun or ended.
+    fn change(&self) -> BoxFuture<'static, ()>;
 
     /// Returns when the node has the names of all its links.
     fn sync(&self) -> BoxFuture<'static, ()>;
 }
 
 /// What a node knows at one moment.
-#[derive(Clone, Copy, Debug, Default, PartialEq)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct View {
+    pub(crate) claims: Claims,
+    /// Whether a listed peer has no link, has not been tried since its last one, and may answer.
+    pub(crate) is_dialling: bool,
     /// Whether it has sources, and none has answered yet.
     pub(crate) is_blind: bool,
     /// Whether it is alone, or its mesh has at most half of the listed nodes. Nodes that return
@@ -62,32 +64,59 @@ pub(crate) struct Deadlines {
 pub(super) enum Name {
     Free,
     Taken,
+    /// The standing allows no claim.
+    Barred,
     /// [`LIMIT`] has passed.
     Unknown,
 }
 
+/// Returns when the standing's claims are as `wanted`.
+pub(super) async fn until(peers: &dyn Peers, mut wanted: impl FnMut(&Claims) -> bool) {
+    loop {
+        let change = peers.change();
+        if wanted(&peers.view().claims) {
+            return;
+        }
+        change.await;
+    }
+}
+
 /// Waits until the node has met its peers and has their names, or until the name `is_taken`.
-pub(super) async fn meet(peers: &dyn Peers, until: Deadlines, is_taken: impl Fn() -> bool) -> Name {
+pub(super) async fn meet(
+    peers: &dyn Peers,
+    name: &Singleton,
+    until: Deadlines,
+    is_taken: impl Fn() -> bool,
+) -> Name {
     let met = async {
         loop {
-            let (change, before) = (peers.link_change(), peers.view());
-            if !before.is_blind {
-                peers.round().await;
+            let (mut change, view) = (peers.change(), peers.view());
+            if !view.claims.allow(name) {
+                return Name::Barred;
             }
+            if view.is_stale || view.is_dialling && !view.is_blind {
+                change.await;
+                continue;
+            }
+
             peers.sync().await;
             if is_taken() {
                 return Name::Taken;
             }
-
-            // The name was free at that look only if no link has changed until after it.
-            let is_settled = peers.view() == before && change.now_or_never().is_none();
-            let now = Instant::now();
-            let awaits_dial =
-                before.is_blind && now < until.blind || before.is_minority && now < until.minority;
-            if is_settled && !before.is_stale && !awaits_dial {
-                return Name::Free;
+            // The name was free at that look only if nothing has changed until after it.
+            if (&mut change).now_or_never().is_some() {
+                continue;
             }
-            sleep(INTERVAL).await;
+
+            let blind = view.is_blind.then_some(until.blind);
+            let last_dial = blind.max(view.is_minority.then_some(until.minority));
+            let Some(last_dial) = last_dial.filter(|at| Instant::now() < *at) else {
+                return Name::Free;
+            };
+            tokio::select! {
+                () = change => {}
+                () = sleep_until(last_dial) => {}
+            }
         }
     };
     timeout(LIMIT, met).await.unwrap_or(Name::Unknown)
@@ -95,8 +124,6 @@ pub(super) async fn meet(peers: &dyn Peers, until: Deadlines, is_taken: impl Fn(
 
 #[cfg(test)]
 mod tests {
-    use tokio::time::sleep_until;
-
     use super::*;
 
     const NEVER: u64 = 1_000_000;
@@ -144,26 +171,31 @@ mod tests {
     impl Peers for Scripted {
         fn view(&self) -> View {
             View {
+                claims: Claims::default(),
+                is_dialling: self.is_past(self.1.loss_known) && !self.is_past(self.1.tried),
                 is_blind: !self.is_past(self.1.answer),
                 is_minority: !self.has_link(),
                 is_stale: !self.is_past(self.1.loss_known),
             }
         }
 
-        fn link_change(&self) -> BoxFuture<'static, ()> {
-            let mut changes = [self.1.link, self.1.cut, NEVER].into_iter();
-            let next = self.at(changes.find(|at| !self.is_past(*at)).unwrap());
+        fn change(&self) -> BoxFuture<'static, ()> {
+            let Times {
+                answer,
+                loss_known,
+                tried,
+                link,
+                cut,
+                ..
+            } = self.1;
+            let changes = [answer, loss_known, tried, link, cut, NEVER].into_iter();
+            let next = self.at(changes.filter(|at| !self.is_past(*at)).min().unwrap());
             async move {
                 while Instant::now() < next {
                     sleep_until(next).await;
                 }
             }
             .boxed()
-        }
-
-        fn round(&self) -> BoxFuture<'static, ()> {
-            let dials = self.is_past(self.1.loss_known);
-            sleep_until(self.at(if dials { self.1.tried } else { 0 })).boxed()
         }
 
         fn sync(&self) -> BoxFuture<'static, ()> {
@@ -186,7 +218,7 @@ mod tests {
             ("no topology, or no peer",       [0,     0,  0,     NEVER, NEVER, NEVER], Free, 0),
             ("beside a dead host",            [0,     0,  1300,  NEVER, NEVER, NEVER], Free, 1300),
             ("a far boot",                    [300,   0,  5500,  5500,  7000,  NEVER], Taken, 7000),
-            ("the same without an owner",     [300,   0,  5500,  5500,  7000,  NEVER], Free, 7010),
+            ("the same without an owner",     [300,   0,  5500,  5500,  7000,  NEVER], Free, 7000),
             ("a silent name server",          [NEVER, 0,  NEVER, NEVER, NEVER, NEVER], Free, 5000),
             ("the same, and a peer dials",    [NEVER, 0,  NEVER, 3000,  6000,  NEVER], Taken, 6000),
             ("a late answer",                 [4000,  0,  8000,  8000,  8500,  NEVER], Taken, 8500),
@@ -218,7 +250,7 @@ mod tests {
                     0
                 }),
             };
-            let found = meet(&node, until, is_taken).await;
+            let found = meet(&node, &Singleton(Vec::new()), until, is_taken).await;
             let expected = (result, Duration::from_millis(end));
             assert_eq!((found, node.0.elapsed()), expected, "{case}");
         }

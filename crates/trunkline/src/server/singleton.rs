@@ -96,6 +96,7 @@ impl<S: GenServer> Supervisor<S> {
         while let Some(stand_in) = (self.new_process)() {
             let pid = stand_in.pid();
             let begun = Instant::now();
+            self.set_trial(Some(pid.clone()));
             let claimed = tokio::select! {
                 biased;
                 () = self.stopping.cancelled() => return,
@@ -167,7 +168,10 @@ impl<S: GenServer> Supervisor<S> {
 
         tracing::info!("a singleton starts on this node · {}", self.name);
         let end = match self.start(name).await {
-            Ok(server) => self.watch(&server, &pid).await,
+            Ok(server) => {
+                self.set_trial(None);
+                self.watch(&server, &pid).await
+            }
             Err(error) => End::FailedToStart(error),
         };
 
@@ -188,6 +192,11 @@ impl<S: GenServer> Supervisor<S> {
         end
     }
 
+    /// A start that may fail must not end the copy of a node that is kept out.
+    fn set_trial(&self, stand_in: Option<Pid>) {
+        self.claimant.peers.set_trial(&self.restarts.name, stand_in);
+    }
+
     async fn start(&mut self, name: Name) -> Result<Pid, Error> {
         let server = lifecycle::make(&self.new)?;
         let parent = Some(self.process.pid());
@@ -198,17 +207,15 @@ impl<S: GenServer> Supervisor<S> {
     async fn watch(&mut self, server: &Pid, stand_in: &Pid) -> End {
         let (process, limit) = (&mut self.process, self.stop_limit);
         let is_lost = |owner: Option<&Pid>| owner != Some(stand_in);
-        let lost = tokio::select! {
+        let why = tokio::select! {
             biased;
-            lost = self.global.wait_for_owner(&self.name, is_lost) => lost,
+            lost = self.global.wait_for_owner(&self.name, is_lost) => lost.ok().map(|_| "has lost its name"),
+            () = self.claimant.runs_elsewhere(&self.name) => Some("runs on nodes that this one has not joined,"),
             end = exit_or_stop(process, server, stand_in, limit) => return end,
         };
 
-        if lost.is_ok() {
-            tracing::info!(
-                "a singleton has lost its name and stops on this node · {}",
-                self.name
-            );
+        if let Some(why) = why {
+            tracing::info!("a singleton {why} and stops on this node · {}", self.name);
         }
         lifecycle::stop(process, server, limit).await;
         End::LostName

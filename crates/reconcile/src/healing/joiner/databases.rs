@@ -56,12 +56,18 @@ impl Joiner {
 
     /// The running peers that our node must be linked to before it starts Mnesia. Without them it
     /// would make a database of its own, or dial across a broken path.
-    pub fn awaited_by_mnesia(&self) -> impl Iterator<Item = &NodeName> {
+    pub(super) fn awaited_by_mnesia(&self) -> BTreeMap<NodeName, Database> {
         let is_apart = !self.is_linked_to_mnesia();
-        let beside = self.peers_that(Database::BesideMnesia);
-        let peers = self.peers_that(Database::Mnesia);
-        let peers = peers.chain(beside.filter(move |_| is_apart));
-        peers.filter(|it| !self.healing.links.contains(*it))
+        let peers = self.databases.peers.iter();
+        let peers = peers.filter(|(peer, said)| match said.database {
+            _ if self.healing.links.contains(*peer) => false,
+            Database::Mnesia => true,
+            Database::BesideMnesia => is_apart,
+            Database::No | Database::Ra => false,
+        });
+        peers
+            .map(|(peer, it)| (peer.clone(), it.database))
+            .collect()
     }
 
     /// Whether a linked peer has said that it shares a database. It can't once it is silent.

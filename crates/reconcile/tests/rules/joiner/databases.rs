@@ -19,7 +19,12 @@ fn beside_mnesia(broken: u8) -> impl Fn(&Job) -> Option<Outcome> {
 }
 
 fn awaited(agent: &Agent) -> BTreeSet<NodeName> {
-    agent.joiner.awaited_by_mnesia().cloned().collect()
+    agent
+        .joiner
+        .report()
+        .awaited_by_mnesia
+        .into_keys()
+        .collect()
 }
 
 /// The answer of one peer may come before, between or after the other peers' turns.

@@ -1,14 +1,15 @@
 //! `trunkline wait`: blocks until a node has enough peers, or its agent has tried all of them.
 
+mod first_round;
+
 use std::process::ExitCode;
 use std::time::Duration;
 
 use serde::Serialize;
 use tokio::time::{sleep, timeout};
-use trunkline_agent::socket::{Folders, LocalAgent, LocalError};
+use trunkline_agent::socket::LocalError;
 use trunkline_cluster::eval::member_names;
 use trunkline_node::{Node, RpcError};
-use trunkline_proto::NodeName;
 
 use crate::console::failure::Failure;
 use crate::console::output::{self, JsonFlag};
@@ -23,7 +24,7 @@ pub(crate) struct Args {
     /// How many visible nodes it must be connected to. With 0, wait only until it runs
     #[arg(long, value_name = "N", required_unless_present = "first_round")]
     min_peers: Option<usize>,
-    /// Wait until the node's agent on this host has connected or tried every listed peer
+    /// Wait until the node's agent on this host has connected or tried every listed peer, and Mnesia may start
     #[arg(long, conflicts_with = "via")]
     first_round: bool,
     #[command(flatten)]
@@ -39,6 +40,9 @@ struct Out {
     peers: Vec<String>,
 }
 
+/// The exit code when the time runs out while Mnesia must not start.
+const HELD: u8 = 3;
+
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// The limit of one attempt, so that a dropped packet doesn't use up the whole `--timeout`.
@@ -49,9 +53,11 @@ pub(crate) fn run(args: &Args, cx: &Context) -> Result<ExitCode, Failure> {
         let node = args.peer.node.as_deref().unwrap_or("this host");
         let mut obstacle = Failure::operation("no answer", node, DOCTOR);
         let limit = args.peer.connection.timeout;
-        let Ok(out) = timeout(limit, wait(args, cx, &mut obstacle)).await else {
+        let mut is_held = false;
+        let Ok(out) = timeout(limit, wait(args, cx, &mut obstacle, &mut is_held)).await else {
             let what = format!("gave up after {limit:?}: {obstacle}");
-            return Err(Failure::operation(what, "", ""));
+            let code = if is_held { HELD } else { 1 };
+            return Err(Failure::new(code, what, "", ""));
         };
         let out = out?;
         if args.output.json {
@@ -64,8 +70,13 @@ pub(crate) fn run(args: &Args, cx: &Context) -> Result<ExitCode, Failure> {
 }
 
 /// Waits for the agent, the node and its peers, and keeps in `obstacle` what is missing. Fails when
-/// waiting can't help.
-async fn wait(args: &Args, cx: &Context, obstacle: &mut Failure) -> Result<Out, Failure> {
+/// waiting can't help. `is_held` says whether Mnesia must not start.
+async fn wait(
+    args: &Args,
+    cx: &Context,
+    obstacle: &mut Failure,
+    is_held: &mut bool,
+) -> Result<Out, Failure> {
     let mut node = None;
     while let (Some(text), None) = (&args.peer.node, &node) {
         match node_arg::resolve(text, Some(&args.peer.connection), cx).await {
@@ -78,9 +89,17 @@ async fn wait(args: &Args, cx: &Context, obstacle: &mut Failure) -> Result<Out, 
         }
     }
 
-    while let Some(missing) = agent_obstacle(node.as_ref(), args, cx).await? {
-        *obstacle = missing;
-        sleep(POLL_INTERVAL).await;
+    if args.first_round {
+        let args = &args.peer;
+        let wait = first_round::Wait {
+            args,
+            cx,
+            obstacle,
+            is_held,
+        };
+        wait.run(node.as_ref()).await?;
+    } else if node.is_none() {
+        await_agent(cx, obstacle).await;
     }
 
     let mut peer = Peer::find(&args.peer, cx).await?;
@@ -101,39 +120,16 @@ async fn wait(args: &Args, cx: &Context, obstacle: &mut Failure) -> Result<Out, 
     }
 }
 
-/// What the agent on this host has yet to do. With NODE only `--first-round` needs an agent.
-async fn agent_obstacle(
-    node: Option<&NodeName>,
-    args: &Args,
-    cx: &Context,
-) -> Result<Option<Failure>, Failure> {
-    let folders = Folders::new(cx.env.path("XDG_RUNTIME_DIR"));
-    let found = match node {
-        None => agents::own(cx).await,
-        Some(node) if args.first_round => LocalAgent::of(node, &folders).await,
-        Some(_) => return Ok(None),
-    };
-
-    let agent = match found {
-        Ok(agent) if args.first_round => agent,
-        // `Peer::find` reports several agents.
-        Ok(_) | Err(LocalError::Several { .. }) => return Ok(None),
-        Err(why) if args.first_round => {
-            let cure = "run this on the node's host, as the user of its agent; with the Elixir package, read the application's log";
-            return Ok(Some(Failure::operation(why.fact(), why.place(), cure)));
+/// Without NODE the agent on this host names the node.
+async fn await_agent(cx: &Context, obstacle: &mut Failure) {
+    loop {
+        match agents::own(cx).await {
+            // `Peer::find` reports several agents.
+            Ok(_) | Err(LocalError::Several { .. }) => return,
+            Err(why) => *obstacle = Failure::operation(why.what(), why.place(), why.cure()),
         }
-        Err(why) => {
-            return Ok(Some(Failure::operation(
-                why.what(),
-                why.place(),
-                why.cure(),
-            )));
-        }
-    };
-
-    let what = "the first round of connects has not ended";
-    let failure = || Failure::operation(what, agent.node.to_string(), DOCTOR);
-    Ok((!agent.first_round_ended).then(failure))
+        sleep(POLL_INTERVAL).await;
+    }
 }
 
 async fn enough_peers(

@@ -1,20 +1,21 @@
 //! The hidden verb `elixir-port`: the agent as a port of its local node.
 //! `elixir/lib/trunkline/agent.ex` is the other end.
 //!
-//! The node writes the line `status` to get the status. Any other line ends the agent, and so does
-//! the end of the input, as when the node is killed. The node reads stderr: the log, and between
+//! The node writes the line `status` to get the status. The line `stop` ends the agent, and so does the
+//! end of the input, as when the node is killed. Other lines are ignored. The node reads stderr: the log, and between
 //! its lines each [`Message`] as `term:` and the Base64 of its external format. With `--topologies`
 //! the node's first line has its topologies, in the same form.
+
+mod standing;
 
 use std::io::{BufRead as _, Read as _, stdin};
 use std::pin::pin;
 use std::process::ExitCode;
 use std::sync::Once;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use futures_util::FutureExt as _;
 use serde::Serialize;
 use tokio::signal::unix::SignalKind;
 use tokio::sync::mpsc;
@@ -30,7 +31,6 @@ use trunkline_discovery::platform::{StrategyChoice, default_strategy};
 use trunkline_discovery::strategies::Names;
 use trunkline_proto::{NameForm, Reason};
 use trunkline_reconcile::Event;
-use trunkline_reconcile::healing::Hold;
 use trunkline_reconcile::other_image::is_on_fly;
 
 use super::run::listen;
@@ -47,7 +47,7 @@ use crate::runtime::block_on;
 
 /// The package looks for this text in the binary's file, and refuses a binary without it. Raise the
 /// number here and in `agent.ex` whenever a flag, variable, request or message of the port changes.
-static PROTOCOL: &str = "trunkline-port-protocol:2;";
+static PROTOCOL: &str = "trunkline-port-protocol:3;";
 
 #[derive(clap::Args)]
 pub(crate) struct Args {
@@ -76,21 +76,12 @@ enum Message {
     Started,
     /// Another agent serves the node, and this one ends.
     OtherAgent,
-    /// Whether the child waits only because a source has failed and no peer has dialled. It stays
-    /// true when `await` runs out.
-    AwaitsDial(bool),
-    FirstRoundEnded,
+    /// Where the node stands. It is sent at each change.
+    Standing(Box<standing::Message>),
     Status(Box<AgentStatus>),
     /// Precedes each status, so that one request serves all callers.
     Figures(Figures),
-    /// Precedes each status too. The node isn't linked yet to running peers that share Mnesia.
-    MnesiaWait(Option<MnesiaWait>),
     Alarm(AlarmChange),
-    /// The longest round trip to a peer, during the boot.
-    RoundTrip {
-        node: String,
-        ms: u32,
-    },
     Connected {
         node: String,
     },
@@ -104,13 +95,6 @@ enum Message {
         reason: &'static str,
         message: String,
     },
-}
-
-/// Both texts are there if the wait lasts until a person acts.
-#[derive(Serialize)]
-struct MnesiaWait {
-    cause: Option<String>,
-    fix: Option<&'static str>,
 }
 
 pub(crate) fn run(args: &Args, cx: &Context) -> Result<ExitCode, Failure> {
@@ -146,8 +130,8 @@ pub(crate) fn run(args: &Args, cx: &Context) -> Result<ExitCode, Failure> {
 
         let mut alarms = AlarmChanges::default();
         {
-            let mut first_round = pin!(await_first_round(&agent, cx).fuse());
-            let mut round_trips = pin!(report_round_trips(&agent).fuse());
+            let send = |it| stderr::write_answer(Message::Standing(Box::new(it)).line());
+            let mut standing = pin!(standing::push(&agent, &cx.env, send));
             loop {
                 tokio::select! {
                     biased;
@@ -158,8 +142,7 @@ pub(crate) fn run(args: &Args, cx: &Context) -> Result<ExitCode, Failure> {
                         }
                         report(event, &agent, args, cx);
                     }
-                    () = &mut first_round => stderr::write_answer(Message::FirstRoundEnded.line()),
-                    () = &mut round_trips => {}
+                    never = &mut standing => match never {},
                     request = requests.recv() => match request {
                         Some(()) => answer_status(&agent),
                         None => break,
@@ -177,49 +160,11 @@ pub(crate) fn run(args: &Args, cx: &Context) -> Result<ExitCode, Failure> {
     })
 }
 
-/// A child whose source has failed may use the rest of its `await`. The round ends then, because
-/// `Trunkline.await/1` may have no limit.
-async fn await_first_round(agent: &Agent, cx: &Context) {
-    let began = Instant::now();
-    agent.first_round().await;
-    if let Some(Ok(limit @ 1..)) = cx.env.text(CHILD_AWAIT).map(str::parse) {
-        let rest = Duration::from_millis(limit).saturating_sub(began.elapsed());
-        let report = |waits| stderr::write_answer(Message::AwaitsDial(waits).line());
-        tokio::time::timeout(rest, agent.answer_or_link(report))
-            .await
-            .ok();
-    }
-}
-
 fn answer_status(agent: &Agent) {
     let status = agent.status();
     let figures = Message::Figures(Figures::of(agent, &status));
-    let wait = agent.mnesia_wait().map(|it| MnesiaWait {
-        cause: it.hold.as_ref().map(Hold::to_string),
-        fix: it.hold.as_ref().map(Hold::fix),
-    });
-    let messages = [
-        figures,
-        Message::MnesiaWait(wait),
-        Message::Status(status.into()),
-    ];
+    let messages = [figures, Message::Status(status.into())];
     stderr::write_answer(messages.map(|it| it.line()).concat());
-}
-
-/// The package names a slow line when its wait runs out. A reading at that time would delay the
-/// boot further.
-async fn report_round_trips(agent: &Agent) {
-    let mut links = 0;
-    for _ in 0..BOOT_SECONDS {
-        tokio::time::sleep(Duration::from_secs(1)).await;
-        let before = std::mem::replace(&mut links, agent.status().links.len());
-        if links != before
-            && let Some((node, round_trip)) = agent.farthest_peer().await
-        {
-            let ms = round_trip.as_millis().try_into().unwrap_or(u32::MAX);
-            stderr::write(Message::RoundTrip { node, ms }.line());
-        }
-    }
 }
 
 /// The environment is the node's own, so it has the cookie, the flags and the path of `vm.args`.
@@ -349,8 +294,11 @@ fn first_line() -> String {
 fn read_requests() -> Result<mpsc::Receiver<()>, Failure> {
     let (request, requests) = mpsc::channel(1);
     let read = move || {
-        let mut lines = stdin().lines().map_while(Result::ok);
-        while lines.next().is_some_and(|line| line == "status") {
+        let lines = stdin().lock().split(b'\n').map_while(Result::ok);
+        for _ in lines
+            .take_while(|it| it != b"stop")
+            .filter(|it| it == b"status")
+        {
             // The answer to a request that still waits serves this one too.
             request.try_send(()).ok();
         }
@@ -437,12 +385,6 @@ const EMPTY_TOPOLOGIES: &str = "TRUNKLINE_EMPTY_TOPOLOGIES";
 
 /// The package sets this variable when a child in the supervision tree has given the topologies.
 const CHILD: &str = "TRUNKLINE_CHILD";
-
-/// With `start: :child` the package sets this variable to its `await`, in milliseconds.
-const CHILD_AWAIT: &str = "TRUNKLINE_CHILD_AWAIT";
-
-/// A node has its links after this time, even over the slowest line.
-const BOOT_SECONDS: u32 = 20;
 
 /// [`Agent::shutdown`] takes at most two seconds.
 const STOP_LIMIT: Duration = Duration::from_millis(2500);

@@ -1,0 +1,125 @@
+//! What a node's standing means for its boot, in the words that the package and `wait` print.
+
+use std::collections::BTreeSet;
+
+use serde::{Deserialize, Serialize};
+use trunkline_proto::NodeName;
+use trunkline_reconcile::standing::{Awaited, Boot, GaveUp, Place, Schema, Standing};
+
+/// A message names at most this many members.
+const SHOWN: usize = 4;
+
+/// What a boot does now, and why.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct BootStatus {
+    /// What it does.
+    pub step: BootStep,
+    /// What it waits for, or what it goes on without. `None` if all is well, or if only attempts run.
+    pub cause: Option<String>,
+    /// What to do, if a person has to act.
+    pub fix: Option<String>,
+    /// The members of Mnesia that hold it.
+    pub members: Vec<String>,
+}
+
+/// The variants of [`Boot`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum BootStep {
+    /// See [`Boot::Waits`].
+    Waits,
+    /// See [`Boot::Doubts`].
+    Doubts,
+    /// See [`Boot::Held`].
+    Held,
+    /// See [`Boot::Goes`].
+    Goes,
+}
+
+impl BootStatus {
+    /// For a node with this `schema`.
+    pub fn new(standing: &Standing, schema: Schema) -> Self {
+        let mut members = Vec::new();
+        let (step, why) = match standing.boot(schema) {
+            Boot::Waits => (BootStep::Waits, awaited(standing.place)),
+            Boot::Doubts => (BootStep::Doubts, awaited(Place::BesideSilence)),
+            Boot::Held(wait) => {
+                members.extend(wait.members.iter().map(NodeName::to_string));
+                let away = wait.are_away.then(|| {
+                    let cause = format!(
+                        "no member that it has met answers ({})",
+                        list(&wait.members)
+                    );
+                    (cause, "start one of them, or take all off the list")
+                });
+                let held = wait.hold.map(|it| (it.to_string(), it.fix()));
+                (BootStep::Held, held.or(away))
+            }
+            Boot::Goes(gave_up) => (BootStep::Goes, gave_up.map(without)),
+        };
+        let (cause, fix) = why.map(|(cause, fix)| (cause, fix.to_owned())).unzip();
+        Self {
+            step,
+            cause,
+            fix,
+            members,
+        }
+    }
+}
+
+/// The name of a schema in a request, and in the package's variable.
+pub const fn schema_name(schema: Schema) -> &'static str {
+    match schema {
+        Schema::None => "none",
+        Schema::New => "new",
+        Schema::OnDisc => "on_disc",
+    }
+}
+
+/// The reverse of [`schema_name`].
+pub fn parse_schema(name: &str) -> Option<Schema> {
+    let all = [Schema::None, Schema::New, Schema::OnDisc];
+    all.into_iter().find(|it| schema_name(*it) == name)
+}
+
+fn awaited(place: Place) -> Option<(String, &'static str)> {
+    let (cause, fix) = match place {
+        Place::BesideSilence => ("no listed peer has answered", SILENCE_FIX),
+        Place::Joining(Awaited::Source) => (
+            "a source has failed and no peer has dialled",
+            "the node joins when the source answers or a peer dials",
+        ),
+        Place::Joining(Awaited::Asker) => (
+            "a peer's agent has asked for this node, and has not dialled",
+            "the node joins when that peer dials, or when its own source lists a peer that runs",
+        ),
+        _ => return None,
+    };
+    Some((cause.to_owned(), fix))
+}
+
+fn without(gave_up: GaveUp) -> (String, &'static str) {
+    match gave_up {
+        GaveUp::Silence(time) => (
+            format!("no listed peer has answered within {time:?}"),
+            SILENCE_FIX,
+        ),
+        GaveUp::Members(members) => (
+            format!(
+                "the members of Mnesia are no longer listed ({}), so this node starts without their data",
+                list(&members)
+            ),
+            "if one of them returns, restart this node without its schema",
+        ),
+    }
+}
+
+const SILENCE_FIX: &str = "if those hosts run, check the firewall or NetworkPolicy of this one";
+
+fn list(members: &BTreeSet<NodeName>) -> String {
+    let shown = Vec::from_iter(members.iter().take(SHOWN).map(NodeName::as_str)).join(", ");
+    match members.len().saturating_sub(SHOWN) {
+        0 => shown,
+        more => format!("{shown}, and {more} more"),
+    }
+}

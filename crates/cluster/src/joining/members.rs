@@ -1,0 +1,39 @@
+//! Keeps the members of Mnesia that a boot waits for in the node, so that they outlast its agent.
+
+use std::collections::BTreeSet;
+use std::convert::Infallible;
+use std::future::pending;
+
+use trunkline_etf::Term;
+use trunkline_proto::NodeName;
+
+use super::terms::{binary_name, parse_name};
+use crate::beam::calls::Beam;
+use crate::member::{Board, MemberError};
+
+/// The `persistent_term` with their names.
+const KEY: &str = "trunkline_mnesia_members";
+
+/// Those that an earlier agent has left.
+pub(crate) async fn read(beam: &Beam) -> Result<BTreeSet<NodeName>, MemberError> {
+    let args = vec![Term::atom(KEY), Term::nil()];
+    let stored = beam.ask("persistent_term", "get", args).await?;
+    let names = stored.as_list().unwrap_or_default();
+    Ok(names.iter().filter_map(parse_name).collect())
+}
+
+/// Writes each change, until it is dropped.
+pub(crate) async fn keep(beam: &Beam, board: &Board) -> Infallible {
+    let mut members = board.watch_members();
+    // The driver may have had them before this subscription.
+    if !members.borrow().is_empty() {
+        members.mark_changed();
+    }
+    while members.changed().await.is_ok() {
+        let names = Term::list(members.borrow_and_update().iter().map(binary_name));
+        // A node that is slow to answer still carries the call out.
+        let args = vec![Term::atom(KEY), names];
+        beam.ask("persistent_term", "put", args).await.ok();
+    }
+    pending().await
+}

@@ -1,0 +1,123 @@
+//! The first round of connects. It has ended when every source has answered or failed, every listed
+//! peer is connected or has been tried, and no link is still likely to come.
+
+use core::time::Duration;
+
+use trunkline_proto::Instant;
+
+use super::hosts::Hosts;
+use super::{Awaited, GaveUp, Place, Rules, Scene, SourceFailure, later};
+use crate::other_image::is_on_fly;
+
+/// How long silence leaves a node in doubt, unless its boot may take longer. That covers two
+/// attempts, while a NetworkPolicy or a cloud's firewall catches up with a new host.
+const DOUBT: Duration = Duration::from_secs(15);
+
+#[derive(Clone, Debug)]
+pub(super) struct Round {
+    began: Instant,
+    /// Nothing is awaited any more.
+    is_settled: bool,
+    /// Each listed host has been silent at some time.
+    was_silent: bool,
+    /// It was settled by the time limit, and no link has come since.
+    has_given_up: bool,
+}
+
+/// What follows from the round.
+#[derive(Default)]
+pub(super) struct Progress {
+    /// `None` once it is settled.
+    pub(super) place: Option<Place>,
+    pub(super) has_ended: bool,
+    pub(super) doubts_silence: bool,
+    pub(super) holds_claims: bool,
+    pub(super) gave_up: Option<GaveUp>,
+    pub(super) due: Option<Instant>,
+}
+
+impl Default for Round {
+    fn default() -> Self {
+        Self::begin(Instant::ZERO)
+    }
+}
+
+impl Round {
+    pub(super) const fn begin(now: Instant) -> Self {
+        Self {
+            began: now,
+            is_settled: false,
+            was_silent: false,
+            has_given_up: false,
+        }
+    }
+
+    pub(super) const fn is_settled(&self) -> bool {
+        self.is_settled
+    }
+
+    /// `is_trying`: a source has no result yet, or an untried peer may answer.
+    pub(super) fn update(
+        &mut self,
+        scene: Scene<'_>,
+        rules: &Rules,
+        hosts: &Hosts,
+        is_trying: bool,
+    ) -> Progress {
+        // There is nothing to wait for, not even the node. The round begins with the first source.
+        if scene.sources().next().is_none() {
+            *self = Self::begin(scene.now);
+            return Progress {
+                has_ended: true,
+                ..Progress::default()
+            };
+        }
+
+        let doubt = DOUBT.max(rules.boot_limit);
+        let is_early = scene.now < later(self.began, doubt);
+        let has_links = scene.links().next().is_some();
+        let place = match self.is_settled {
+            _ if !scene.engine.up => Some(Place::default()),
+            true => None,
+            false if is_trying => Some(Place::default()),
+            false if has_links => None,
+            false if scene.is_all_silent(hosts, self.was_silent) => {
+                self.was_silent = true;
+                self.has_given_up = !is_early;
+                is_early.then_some(Place::BesideSilence)
+            }
+            false => self.awaited_dial(scene, rules).map(Place::Joining),
+        };
+        self.is_settled |= place.is_none();
+        self.has_given_up &= !has_links;
+
+        // Fly wakes a machine for a request, and lists stopped ones for a while. Only Mnesia waits there.
+        let is_excused = self.was_silent && scene.engine.me.ip().is_some_and(is_on_fly);
+        let is_open = is_early && !self.is_settled;
+        let limits = [rules.boot_limit, doubt].map(|limit| later(self.began, limit));
+        Progress {
+            place,
+            has_ended: scene.engine.up && (self.is_settled || is_excused),
+            doubts_silence: is_open && self.was_silent,
+            // A Rust program awaits its dials before each claim, with limits of its own.
+            holds_claims: is_open && !is_excused && (self.was_silent || !rules.follows_dials),
+            gave_up: self.has_given_up.then_some(GaveUp::Silence(doubt)),
+            due: limits.into_iter().find(|at| is_open && *at > scene.now),
+        }
+    }
+
+    /// Peers have left a node with a child alone until now, so they may be about to dial it.
+    fn awaited_dial(&self, scene: Scene<'_>, rules: &Rules) -> Option<Awaited> {
+        let is_kept_out = scene.unlinked().any(|peer| scene.is_held(peer.name));
+        if !rules.has_child || is_kept_out || scene.now >= later(self.began, rules.boot_limit) {
+            return None;
+        }
+        let has_no_list = scene.sources().any(|(id, source)| {
+            source.answered.is_none() && !scene.has_failed(id, SourceFailure::NoCluster)
+        });
+        match has_no_list {
+            true => Some(Awaited::Source),
+            false => rules.was_asked.then_some(Awaited::Asker),
+        }
+    }
+}

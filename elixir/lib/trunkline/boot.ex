@@ -1,0 +1,134 @@
+defmodule Trunkline.Boot do
+  @moduledoc false
+  # The wait of a boot: for the agent's start, for the first round, and beside Mnesia for as long as the standing says.
+
+  require Trunkline.Log, as: Log
+
+  alias Trunkline.{Global, Launch, SlowBoot, Standing}
+
+  # In milliseconds, for the agent to accept or refuse its configuration. A secret in a pipe may take 5 s.
+  @start_limit 10_000
+
+  # In milliseconds: how long silent hosts delay a Mnesia that would make a new database.
+  @doubt_limit 15_000
+
+  # In milliseconds. OTP sends no message when a stop begins.
+  @stop_check 100
+
+  @doc "Returns when the application may start, or stops. An error is a mistake that ends the boot."
+  @spec await(Launch.t() | nil | {:error, String.t()}) :: :ok | {:error, String.t()}
+  def await(nil), do: :ok
+  def await({:error, _} = refused), do: refused
+
+  def await({binary, _options}) do
+    limit = Launch.await_limit()
+    warn_of_await(Application.get_env(:trunkline, :await, limit), limit)
+    boot = %{began: now(), limit: limit, binary: binary, members: [], logged: []}
+
+    case Trunkline.Agent.call(:start, max(limit, @start_limit)) do
+      {:error, {:refused, mistake}} -> refuse(mistake)
+      {:error, :other_system} -> Launch.without_binary()
+      {:error, :not_executable} -> Launch.not_executable(binary)
+      _ when limit == 0 -> :ok
+      _ -> await_peers(boot)
+    end
+  end
+
+  # A deploy must not replace a cluster by lone nodes. A later start keeps the node running.
+  defp refuse(mistake) do
+    if Launch.booted?() do
+      :ok
+    else
+      Logger.flush()
+      {:error, Launch.mistake(mistake)}
+    end
+  end
+
+  defp await_peers(boot) do
+    result = Trunkline.await(max(boot.began + boot.limit - now(), 0))
+    standing = Standing.get()
+
+    cond do
+      step(standing) in [:held, :doubts] and not Launch.booted?() -> hold(boot, standing)
+      result == {:error, :timeout} -> warn_of_limit(boot, standing, boot.limit)
+      true -> warn_of_loss(standing)
+    end
+  end
+
+  # `members` are those that have held the boot. They stay while the agent restarts, or if it ends.
+  defp hold(boot, standing) do
+    boot = note(boot, standing)
+    doubt_limit = max(boot.limit, @doubt_limit)
+
+    cond do
+      match?({:stopping, _}, :init.get_status()) -> :ok
+      step(standing) == :goes or joined?(boot.members, step(standing)) -> release(standing)
+      boot.members == [] and now() >= boot.began + doubt_limit -> warn_of_limit(boot, standing, doubt_limit)
+      true -> hold(boot, Standing.next(standing, @stop_check))
+    end
+  end
+
+  # The links decide where the agent hangs or is gone.
+  defp joined?([], _step), do: false
+  defp joined?(members, :held), do: members -- links() == []
+  defp joined?(members, _step), do: members -- links() != members
+
+  defp release(standing) do
+    warn_of_loss(standing)
+    Global.sync()
+  end
+
+  defp note(boot, %{boot: %{step: :held, members: members} = held}),
+    do: log_once(%{boot | members: members}, {:held, held.cause, held.fix})
+
+  defp note(boot, %{boot: %{step: :doubts}}), do: log_once(boot, :doubts)
+  defp note(boot, _standing), do: boot
+
+  defp log_once(boot, wait) do
+    if wait in boot.logged do
+      boot
+    else
+      log(wait)
+      %{boot | logged: [wait | boot.logged]}
+    end
+  end
+
+  defp log(:doubts),
+    do: Log.info("trunkline: the boot waits for an answer of a listed host, because Mnesia has no schema on disc")
+
+  defp log({:held, nil, _fix}),
+    do: Log.info("trunkline: the boot waits until this node has joined the peers that share Mnesia")
+
+  defp log({:held, cause, fix}) do
+    Log.warning(
+      "trunkline: the boot waits, because Mnesia must not start apart from its peers: #{cause} · #{node()} · " <>
+        "#{fix}; to boot anyway, set config :trunkline, await: 0"
+    )
+  end
+
+  defp warn_of_limit(boot, standing, limit) do
+    {what, advice} = SlowBoot.explain(Trunkline.Agent.call(:round, 0), standing, limit, boot.binary)
+
+    Log.warning(
+      "trunkline: #{what} after #{limit} ms, the application starts anyway · config :trunkline, await: · #{advice}"
+    )
+  end
+
+  defp warn_of_loss(%{boot: %{step: :goes, cause: cause, fix: fix}}) when is_binary(cause),
+    do: Log.warning("trunkline: the boot goes on: #{cause} · #{node()} · #{fix}")
+
+  defp warn_of_loss(_standing), do: :ok
+
+  defp warn_of_await(limit, limit), do: :ok
+
+  defp warn_of_await(other, limit) do
+    Log.warning(
+      "trunkline: #{inspect(other)} is not a number of milliseconds, using #{limit} · " <>
+        "config :trunkline, await: · write an integer, or 0 to start at once"
+    )
+  end
+
+  defp step(standing), do: standing.boot[:step]
+  defp links, do: Enum.map(Node.list(), &Atom.to_string/1)
+  defp now, do: System.monotonic_time(:millisecond)
+end

@@ -1,0 +1,137 @@
+defmodule Trunkline.Standing do
+  @moduledoc false
+  # Where this node stands, as its agent last said: crates/reconcile/src/standing/ has the rules. It outlasts a crash of the
+  # agent. Whatever holds a singleton back ends here by itself, so that an agent that hangs stops none for good.
+
+  use GenServer
+
+  # In milliseconds: the longest hold of the agent's, and the time that it has to notice the end of the last link.
+  @longest_hold 15_000
+  @notice_limit 1_000
+
+  @typedoc """
+  `boot` is `nil` without an agent. While `held?`, no singleton starts. `taken` has the names of a better mesh, each with
+  whether its child runs.
+  """
+  @type t :: %{boot: map() | nil, round_trip: map() | nil, held?: boolean(), taken: %{optional(term()) => boolean()}}
+
+  @none %{boot: nil, round_trip: nil, held?: false, taken: %{}}
+
+  # `said` is the agent's last message. `until` has the end of each hold and of the lease of `taken`.
+  # `waiting` has the standing that each caller knows.
+  defstruct [:said, :timer, taken: %{}, until: %{}, waiting: %{}]
+
+  @spec start_link(term()) :: GenServer.on_start()
+  def start_link(_), do: GenServer.start_link(__MODULE__, nil, name: __MODULE__)
+
+  @doc "Takes a message of the agent."
+  @spec put(map()) :: :ok
+  def put(said), do: GenServer.cast(__MODULE__, {:put, said})
+
+  @doc "Forgets an agent that no other one follows, or one of other topologies."
+  @spec clear() :: :ok
+  def clear, do: GenServer.cast(__MODULE__, :clear)
+
+  @spec get() :: t()
+  def get, do: call(:get, fn -> @none end)
+
+  @doc "Returns the standing when it differs from `known`, or after `timeout`."
+  @spec next(t(), timeout()) :: t()
+  def next(known, timeout \\ :infinity) do
+    call({:next, known, timeout}, fn ->
+      if known == @none, do: Process.sleep(timeout)
+      @none
+    end)
+  end
+
+  # Without the package's application, as under `mix test --no-start`, there is no such process.
+  defp call(request, otherwise) do
+    GenServer.call(__MODULE__, request, :infinity)
+  catch
+    :exit, _ -> otherwise.()
+  end
+
+  @impl true
+  def init(nil), do: {:ok, %__MODULE__{}}
+
+  @impl true
+  def handle_call(:get, _from, state) do
+    state = step(state)
+    {:reply, standing(state), state}
+  end
+
+  def handle_call({:next, known, timeout}, {caller, _} = from, state) do
+    monitor = Process.monitor(caller)
+    if timeout != :infinity, do: Process.send_after(self(), {:expired, monitor}, timeout)
+    {:noreply, step(put_in(state.waiting[monitor], {from, known}))}
+  end
+
+  @impl true
+  def handle_cast({:put, said}, state), do: {:noreply, step(note_taken(%{state | said: said}, said))}
+  def handle_cast(:clear, state), do: {:noreply, step(%__MODULE__{waiting: state.waiting})}
+
+  @impl true
+  def handle_info({:timeout, timer, :step}, %{timer: timer} = state), do: {:noreply, step(%{state | timer: nil})}
+  def handle_info({:expired, monitor}, state), do: {:noreply, reply(state, [monitor])}
+  def handle_info({:DOWN, monitor, _, _, _}, state), do: {:noreply, reply(state, [monitor])}
+  def handle_info(_stale, state), do: {:noreply, state}
+
+  # An agent that has just restarted has read no mesh yet.
+  defp note_taken(state, %{lease: nil, has_round_ended: false}), do: state
+  defp note_taken(state, %{lease: nil}), do: %{state | taken: %{}, until: Map.delete(state.until, :taken)}
+
+  defp note_taken(state, %{lease: {_read_at, lasts}, taken: taken}) do
+    taken = for {binary, runs?} <- taken, name <- decode(binary), into: %{}, do: {name, runs?}
+    %{state | taken: taken, until: Map.put(state.until, :taken, now() + lasts)}
+  end
+
+  # A name with an unknown atom is that of no singleton here.
+  defp decode(binary) do
+    [:erlang.binary_to_term(binary, [:safe])]
+  rescue
+    ArgumentError -> []
+  end
+
+  # Begins and ends the holds, and answers the callers whose standing is outdated. A caller may have seen the end of the last
+  # link before the agent has.
+  defp step(%{said: said} = state) do
+    until =
+      state.until
+      |> note_hold(:agent, said != nil and said.holds_claims, @longest_hold)
+      |> note_hold(:cut, said != nil and said.holds_claims_when_cut and Node.list() == [], @notice_limit)
+
+    state = schedule(%{state | until: until})
+    standing = standing(state)
+    reply(state, for({monitor, {_from, known}} <- state.waiting, known != standing, do: monitor))
+  end
+
+  defp note_hold(until, hold, true, limit), do: Map.put_new(until, hold, now() + limit)
+  defp note_hold(until, hold, false, _limit), do: Map.delete(until, hold)
+
+  defp schedule(state) do
+    if state.timer, do: Process.cancel_timer(state.timer)
+    next = state.until |> Map.values() |> Enum.filter(&(&1 >= now())) |> Enum.min(fn -> nil end)
+    %{state | timer: next && :erlang.start_timer(next + 1, self(), :step, abs: true)}
+  end
+
+  defp standing(%{said: nil}), do: @none
+
+  defp standing(%{said: said} = state) do
+    lasts? = &(is_map_key(state.until, &1) and state.until[&1] >= now())
+    taken = if lasts?.(:taken), do: state.taken, else: %{}
+    %{boot: said.boot, round_trip: said.round_trip, held?: lasts?.(:agent) or lasts?.(:cut), taken: taken}
+  end
+
+  defp reply(state, monitors) do
+    {answered, waiting} = Map.split(state.waiting, monitors)
+
+    for {monitor, {from, _known}} <- answered do
+      Process.demonitor(monitor, [:flush])
+      GenServer.reply(from, standing(state))
+    end
+
+    %{state | waiting: waiting}
+  end
+
+  defp now, do: System.monotonic_time(:millisecond)
+end
