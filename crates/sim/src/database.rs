@@ -94,7 +94,7 @@ impl Database {
     }
 
     /// A newcomer beside two members. Its network comes late. Or it can't reach one member, and its
-    /// agent restarts, or the other member is cut off from it too.
+    /// agent restarts, or the other member restarts or is cut off from it too.
     pub fn with_mishap(seed: u64) -> Self {
         let mut random = Generator::new(seed);
         let timed = |begins, lasts, fault| TimedFault {
@@ -107,8 +107,9 @@ impl Database {
             random.seconds(30, 50),
             Fault::Broken(vec![(2, 1)]),
         );
-        let (begins, lasts) = (random.seconds(4, 12), random.seconds(1, 15));
-        let (fault, mishap) = match random.from(1, 3) {
+        // The modelled look would miss a restart between two rounds. The real one compares creations.
+        let (begins, lasts) = (random.seconds(4, 12), random.seconds(4, 15));
+        let (fault, mishap) = match random.from(1, 4) {
             1 => (
                 timed(
                     Duration::ZERO,
@@ -118,6 +119,7 @@ impl Database {
                 None,
             ),
             2 => (broken, Some(Fault::AgentRestart(2))),
+            3 => (broken, Some(Fault::Restart(0))),
             _ => (broken, Some(Fault::Broken(vec![(2, 0)]))),
         };
         let scenario = Scenario {

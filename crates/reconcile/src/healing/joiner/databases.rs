@@ -9,8 +9,8 @@ use alloc::collections::BTreeMap;
 use trunkline_proto::{Instant, NodeName};
 
 use super::{Joiner, Mode};
-use crate::healing::times::{BETWEEN_ATTEMPTS, LOOK_BESIDE_MNESIA, later};
-use crate::healing::{Database, View};
+use crate::healing::times::{BETWEEN_ATTEMPTS, EVIDENCE_BESIDE_MNESIA, LOOK_BESIDE_MNESIA, later};
+use crate::healing::{Database, Hold, View};
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Databases {
@@ -45,7 +45,7 @@ impl Joiner {
     /// Whether our node answers [`Database::BesideMnesia`]. What it has from such an answer is not
     /// passed on, or it would outlast the database.
     pub fn is_beside_mnesia(&self) -> bool {
-        self.peers_that(Database::Mnesia).next().is_some()
+        self.healing.was_kept_from_mnesia || self.peers_that(Database::Mnesia).next().is_some()
     }
 
     /// Whether a linked peer has said that it shares Mnesia.
@@ -102,6 +102,7 @@ impl Joiner {
         }
         self.databases.has_met_mnesia = true;
         self.healing.least_look = LOOK_BESIDE_MNESIA;
+        self.healing.least_evidence = EVIDENCE_BESIDE_MNESIA;
         // Joins that were tested already get the later deadline too.
         if self.mode() == Mode::Tested {
             self.take_dials_back();
@@ -122,6 +123,15 @@ impl Joiner {
             view.silent
                 .retain(|it| !listed.contains(it) || is_in_both(it));
         }
+    }
+
+    /// The members that keep our node out may restart, and must then join each other first.
+    pub(super) fn note_exclusion(&mut self) {
+        let holds = &self.healing.holds;
+        let is_held = |peer| holds.get(peer).is_some_and(Hold::is_evidence);
+        let is_kept_out =
+            self.healing.was_kept_from_mnesia || self.peers_that(Database::Mnesia).any(is_held);
+        self.healing.was_kept_from_mnesia = is_kept_out && !self.has_links();
     }
 
     pub(super) fn expire_databases(&mut self) {
