@@ -9,6 +9,8 @@ defmodule Trunkline.AgentTest do
 
   @moduletag :capture_log
 
+  setup do: on_exit(&Trunkline.Standing.clear/0)
+
   # Starts a shell script in place of the command.
   defp start_agent(script, mode \\ 0o755) do
     path = Path.join(System.tmp_dir!(), "trunkline-agent-#{System.pid()}")
@@ -19,6 +21,8 @@ defmodule Trunkline.AgentTest do
   end
 
   defp echo(term), do: "echo term:#{Base.encode64(:erlang.term_to_binary(term))}\n"
+
+  defp round_ended, do: echo({:standing, Trunkline.TestStanding.new()})
 
   test "without an agent the functions return an error" do
     assert Trunkline.status() == {:error, :no_agent}
@@ -35,8 +39,8 @@ defmodule Trunkline.AgentTest do
     refute_received {[:trunkline, :cluster], _}
   end
 
-  test "the request for the status also serves the figures and the wait for Mnesia" do
-    answers = [figures: %{attached: 1}, mnesia_wait: nil]
+  test "the request for the status also serves the figures" do
+    answers = [figures: %{attached: 1}]
     answer = Enum.map_join(answers ++ [status: %{}], &echo/1)
     server = start_agent("while read line && test $line = status; do\n#{answer}done")
     calls = for {request, _} <- answers, do: :gen_server.send_request(server, {request, :infinity})
@@ -48,7 +52,7 @@ defmodule Trunkline.AgentTest do
   test "an agent that has failed or hangs is measured as not attached" do
     Process.register(self(), :telemetry_handler_table)
 
-    for script <- ["exit 1", echo(:first_round_ended) <> "read status; read stop"] do
+    for script <- ["exit 1", round_ended() <> "read status; read stop"] do
       start_agent(script)
       Trunkline.await(:infinity)
       assert Trunkline.measure() == :ok
@@ -59,19 +63,10 @@ defmodule Trunkline.AgentTest do
 
   test "await returns when the first round has ended, and status has a long answer" do
     links = for n <- 1..1000, do: "app@10.0.0.#{n}"
-    start_agent("read status\n" <> echo({:status, %{links: links}}) <> echo(:first_round_ended) <> "read stop")
+    start_agent("read status\n" <> echo({:status, %{links: links}}) <> round_ended() <> "read stop")
     assert Trunkline.await(0) == {:error, :timeout}
     assert Trunkline.Agent.call(:status, 60_000) == {:ok, %{links: links, first_round_ended: false}}
     assert Trunkline.await(:infinity) == :ok
-  end
-
-  test "the round awaits a dial until the agent takes that back, also when its own limit ends the round" do
-    for {next, round} <- [{:first_round_ended, :awaits_dial}, {{:awaits_dial, false}, :connecting}] do
-      start_agent(echo({:awaits_dial, true}) <> echo(next) <> echo(:started) <> "read stop")
-      assert Trunkline.Agent.call(:start, :infinity) == :ok
-      assert Trunkline.Agent.call(:round, 60_000) == {:ok, round}
-      stop_supervised!(Trunkline.Agent)
-    end
   end
 
   test "the crash of a process that a handler has linked to does not end the server of the events" do

@@ -2,7 +2,9 @@ defmodule Trunkline.SlowBootTest do
   use ExUnit.Case, async: true
 
   defp advice(round_trip, limit) do
-    {_what, advice} = Trunkline.SlowBoot.explain({:ok, :syncing}, {:ok, round_trip}, limit, "trunkline")
+    {_what, advice} =
+      Trunkline.SlowBoot.explain({:ok, :syncing}, %{boot: nil, round_trip: round_trip}, limit, "trunkline")
+
     advice
   end
 
@@ -17,14 +19,15 @@ defmodule Trunkline.SlowBootTest do
 
   test "a CPU limit is named, with a longer wait" do
     for round <- [:connecting, :syncing] do
-      {_what, advice} = Trunkline.SlowBoot.explain({:ok, round}, {:ok, nil}, 8_000, "trunkline")
+      {_what, advice} = Trunkline.SlowBoot.explain({:ok, round}, %{boot: nil, round_trip: nil}, 8_000, "trunkline")
       assert advice =~ "have a CPU limit, raise it or set await: 16000"
     end
   end
 
-  test "a failed source is named in place of a CPU limit and a longer wait" do
-    {what, advice} = Trunkline.SlowBoot.explain({:ok, :awaits_dial}, {:ok, nil}, 5_000, "trunkline")
-    assert what == "a source has failed and no peer has dialled"
+  test "a cause that the agent knows is named in place of a CPU limit and a longer wait" do
+    standing = %{boot: %{step: :waits, cause: "a source has failed", fix: "fix it"}, round_trip: nil}
+    {what, advice} = Trunkline.SlowBoot.explain({:ok, :connecting}, standing, 5_000, "trunkline")
+    assert what == "a source has failed"
     refute advice =~ ~r/CPU|await/
   end
 

@@ -37,6 +37,22 @@ defmodule Trunkline.TestServer do
   end
 end
 
+defmodule Trunkline.TestStanding do
+  @moduledoc "The agent's message about the standing."
+
+  @doc "That of a node that has joined, with these changes."
+  def new(changes \\ []) do
+    joined = %{has_round_ended: true, boot: boot(:goes), holds_claims: false, holds_claims_when_cut: false}
+    Enum.into(changes, Map.merge(joined, %{taken: [], lease: nil, round_trip: nil}))
+  end
+
+  def boot(step, changes \\ []), do: Enum.into(changes, %{step: step, cause: nil, fix: nil, members: []})
+
+  @doc "A better mesh has the singleton `id`."
+  def taken(id, runs?, lasts \\ 600_000),
+    do: new(taken: [{:erlang.term_to_binary({Highlander, id}), runs?}], lease: {0, lasts})
+end
+
 Mix.shell(Mix.Shell.Process)
 ExUnit.start()
 

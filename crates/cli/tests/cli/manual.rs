@@ -113,13 +113,17 @@ fn page_of_the_boot_has_the_words_of_each_warning() {
     let rows = page.split_once("## A slow boot").unwrap().1.lines();
     let rows = rows.filter_map(|it| it.strip_prefix("| ")?.split(" | ").next());
     let shown = Vec::from_iter(rows.filter(|it| *it != "the warning says"));
-    assert_eq!(shown.len(), 7);
+    assert_eq!(shown.len(), 9);
 
-    let package = ["application", "slow_boot", "global", "lost_names"];
+    let package = ["boot", "slow_boot", "global", "lost_names"];
     let package = package.map(|it| format!("elixir/lib/trunkline/{it}.ex"));
-    let files = package
-        .into_iter()
-        .chain(["crates/cli/src/import/printed.rs".into()]);
+    let files = package.into_iter().chain(
+        [
+            "crates/cli/src/import/printed.rs",
+            "crates/agent/src/status/boot.rs",
+        ]
+        .map(String::from),
+    );
     let code = String::from_iter(files.map(|it| read(&root().join(it))));
     for words in shown.into_iter().chain(["the application starts anyway"]) {
         let in_code = words.replace("NODE", "#{node}");

@@ -1,35 +1,28 @@
 //! A child whose source has failed waits for a peer's dial.
 
-use std::cell::RefCell;
 use std::time::Duration;
 
 use tokio::time::timeout;
 use trunkline_cluster::{Change, MemberEvent};
-use trunkline_discovery::config::Millis;
+use trunkline_discovery::DiscoverError;
 use trunkline_discovery::dns::{Said, Verdict};
 use trunkline_discovery::error::DnsFailure;
-use trunkline_discovery::health::CheckKind;
 use trunkline_discovery::port_mapper::MapperFailure;
-use trunkline_discovery::{DiscoverError, HealthCheck};
-use trunkline_node::SystemResolver;
+use trunkline_reconcile::standing::{Awaited, Place, Rules};
 
 use crate::pretend::{Stage, name, topology};
-use crate::wait::until;
 
 const LIMIT: Duration = Duration::from_secs(60);
 
-/// A node whose first round has ended with `error` from a source that has a health check.
-async fn after_round(strategy: &'static str, error: DiscoverError) -> Stage {
-    let stage = Stage::new();
+/// A node with a child, whose source has failed with `error`.
+async fn after_failure(strategy: &'static str, error: DiscoverError) -> Stage {
+    let stage = Stage::with_rules(Rules {
+        boot_limit: LIMIT,
+        has_child: true,
+        ..Rules::default()
+    });
     let (mut web, answers) = topology("web");
     web.strategy = strategy;
-    web.health_check = Some(HealthCheck {
-        kind: CheckKind::Tcp,
-        port: 80.try_into().unwrap(),
-        timeout: Millis::new(500),
-        rise: 1.try_into().unwrap(),
-        fall: 1.try_into().unwrap(),
-    });
     let change = Change {
         set: vec![web],
         ..Change::default()
@@ -38,8 +31,7 @@ async fn after_round(strategy: &'static str, error: DiscoverError) -> Stage {
     stage.attach();
     tokio::time::sleep(Duration::from_secs(1)).await;
     answers.send(Err(error)).await.unwrap();
-    let round = stage.cluster.first_round(4369, &SystemResolver);
-    timeout(LIMIT, round).await.unwrap();
+    tokio::time::sleep(Duration::from_secs(1)).await;
     stage
 }
 
@@ -60,35 +52,36 @@ async fn child_does_not_wait_when_its_source_says_that_there_is_no_cluster() {
         host: "h".into(),
         why,
     };
-    for (strategy, error, waits) in [
-        ("dns", dns(Said::NoSuchName), false),
-        ("fly", dns(Said::NoSuchName), false),
-        ("erlang_hosts", dns(Said::NoSuchName), true),
-        ("erlang_hosts", epmd(MapperFailure::Refused(4369)), true),
-        ("dns", dns(Said::ServerFailure), true),
+    let waits = Place::Joining(Awaited::Source);
+    for (strategy, error, place) in [
+        ("dns", dns(Said::NoSuchName), Place::Alone),
+        ("fly", dns(Said::NoSuchName), Place::Alone),
+        ("erlang_hosts", dns(Said::NoSuchName), waits),
+        ("erlang_hosts", epmd(MapperFailure::Refused(4369)), waits),
+        (
+            "dns",
+            epmd(MapperFailure::Silent(4369)),
+            Place::BesideSilence,
+        ),
+        ("dns", dns(Said::ServerFailure), waits),
         // A container loses its name while it is down.
-        ("postgres", dns(Said::NoSuchName), true),
+        ("postgres", dns(Said::NoSuchName), waits),
     ] {
-        let stage = after_round(strategy, error.clone()).await;
-        let said = RefCell::new(Vec::new());
-        let report = |waits| said.borrow_mut().push(waits);
-        let wait = stage.cluster.answer_or_link(4369, &SystemResolver, report);
-        let waited = timeout(LIMIT, wait).await.is_err();
-        assert_eq!(waited, waits, "{strategy}: {error}");
-        assert_eq!(said.take(), Vec::from_iter(waits.then_some(true)));
+        let stage = after_failure(strategy, error.clone()).await;
+        let found = stage.cluster.standing().borrow().place;
+        assert_eq!(found, place, "{strategy}: {error}");
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn dial_of_a_peer_is_reported_as_the_end_of_the_wait() {
-    let stage = after_round("postgres", dns(Said::Timeout)).await;
-    let said = RefCell::new(Vec::new());
-    let report = |waits| said.borrow_mut().push(waits);
-    let wait = stage.cluster.answer_or_link(4369, &SystemResolver, report);
-    let dial = async {
-        until(|| *said.borrow() == [true]).await;
-        stage.tell(MemberEvent::LinkUp(name("a@h")));
-    };
-    tokio::join!(timeout(LIMIT, wait), dial).0.unwrap();
-    assert_eq!(said.take(), [true, false]);
+async fn wait_ends_with_the_dial_of_a_peer_or_at_its_limit() {
+    for (is_dialled, place) in [(true, Place::Joined), (false, Place::Alone)] {
+        let stage = after_failure("postgres", dns(Said::Timeout)).await;
+        if is_dialled {
+            stage.tell(MemberEvent::LinkUp(name("a@h")));
+        }
+        let mut standing = stage.cluster.standing();
+        let ended = timeout(LIMIT, standing.wait_for(|it| it.has_round_ended));
+        assert_eq!(ended.await.unwrap().unwrap().place, place);
+    }
 }

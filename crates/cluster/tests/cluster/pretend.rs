@@ -14,6 +14,7 @@ use trunkline_discovery::{BuiltSource, DiscoverError, HealthCheck, Source, Sourc
 use trunkline_proto::{Creation, NodeName, Reason};
 use trunkline_reconcile::boot::Caution;
 use trunkline_reconcile::evidence::{Answer, Kind, Peer};
+use trunkline_reconcile::standing::Rules;
 use trunkline_reconcile::{Attempt, Dial, Proof};
 
 /// A report of a source.
@@ -28,7 +29,11 @@ pub(crate) struct Stage {
 
 impl Stage {
     pub(crate) fn new() -> Self {
-        Self::with(None, false, &[])
+        Self::with_rules(Rules::default())
+    }
+
+    pub(crate) fn with_rules(rules: Rules) -> Self {
+        Self::with(None, false, &[], rules)
     }
 
     pub(crate) fn checked(port: u16) -> Self {
@@ -39,18 +44,23 @@ impl Stage {
             rise: 1.try_into().unwrap(),
             fall: 1.try_into().unwrap(),
         };
-        Self::with(Some(check), false, &[])
+        Self::with(Some(check), false, &[], Rules::default())
     }
 
     pub(crate) fn stubborn() -> Self {
-        Self::with(None, true, &[])
+        Self::with(None, true, &[], Rules::default())
     }
 
     pub(crate) fn with_env(env: &[(&str, &str)]) -> Self {
-        Self::with(None, false, env)
+        Self::with(None, false, env, Rules::default())
     }
 
-    fn with(health_check: Option<HealthCheck>, stubborn: bool, env: &[(&str, &str)]) -> Self {
+    fn with(
+        health_check: Option<HealthCheck>,
+        stubborn: bool,
+        env: &[(&str, &str)],
+        standing: Rules,
+    ) -> Self {
         let (events, received) = mpsc::unbounded_channel();
         let (answers, script) = mpsc::channel(8);
         let source = Script { script, stubborn };
@@ -65,6 +75,7 @@ impl Stage {
         let member = Pretender::new(events.clone());
         let config = ClusterConfig {
             env: env.iter().copied().collect(),
+            standing,
             ..ClusterConfig::new(vec![topology])
         };
         let cluster = Cluster::start(name("me@h"), member.lend(), received, config);
