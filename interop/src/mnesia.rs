@@ -4,10 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::net::Ipv4Addr;
 use std::path::PathBuf;
+use std::process::ExitStatus;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
-use rustix::process::Signal;
+use rustix::process::{Pid, Signal, kill_process};
 
 use crate::dns::{NameServer, Record};
 use crate::netns::{Host, Lab};
@@ -140,6 +141,22 @@ impl Fleet {
         Ok(())
     }
 
+    /// Waits until the node ends by itself.
+    pub fn until_ended(&mut self, n: u8) -> Result<ExitStatus> {
+        let node = self.nodes.get_mut(&n).context("no node runs there")?;
+        Ok(node.process.wait(PATIENCE))
+    }
+
+    /// Sends a signal to the agent on this host.
+    pub fn signal_agent(&self, n: u8, signal: Signal) -> Result<()> {
+        let is_agent = |pid: &i32| {
+            fs::read_to_string(format!("/proc/{pid}/comm")).is_ok_and(|it| it == "trunkline\n")
+        };
+        let agent = self.host(n).pids().into_iter().find(is_agent);
+        let agent = agent.and_then(Pid::from_raw);
+        Ok(kill_process(agent.context("no agent runs there")?, signal)?)
+    }
+
     /// Cuts the host's power. DNS still lists it.
     pub fn crash(&mut self, n: u8) -> Result<()> {
         self.host(n).pull_the_plug()?;
@@ -207,6 +224,15 @@ impl Fleet {
         })
     }
 
+    /// Asserts that the node logs no such line for this time.
+    pub fn never_logs(&self, n: u8, text: &str, span: Duration) {
+        let what = format!("the log of host {n} without {text:?}");
+        wait::stays(what, span, || match self.line(n, text) {
+            Some(_) => Err(self.log(n)),
+            None => Ok(()),
+        });
+    }
+
     /// Waits until the application runs. Returns the line with its peers, and its wait for them.
     pub fn until_booted(&self, n: u8) -> String {
         wait::until(format_args!("the boot of host {n}"), PATIENCE, || {
@@ -245,15 +271,11 @@ impl Fleet {
         Ok(())
     }
 
-    /// Audits all nodes that have the role [`Role::Shared`].
+    /// Waits for a whole mesh, and for a new write of each node with the role [`Role::Shared`]. Then
+    /// each one's table must have each write that one of them has acknowledged.
     pub fn audit(&self) -> Result<()> {
         let members = self.nodes.iter().filter(|(_, it)| it.role == Role::Shared);
-        self.audit_of(&Vec::from_iter(members.map(|(n, _)| *n)))
-    }
-
-    /// Waits for a whole mesh, and for a new write of each of `members`. Then each one's table must
-    /// have each write that one of them has acknowledged.
-    pub fn audit_of(&self, members: &[u8]) -> Result<()> {
+        let members = Vec::from_iter(members.map(|(n, _)| *n));
         self.until_whole();
         let counts = Vec::from_iter(members.iter().map(|n| (*n, self.acknowledged(*n).len())));
         for (n, count) in counts {
@@ -264,7 +286,7 @@ impl Fleet {
 
         let all = BTreeSet::from_iter(members.iter().flat_map(|n| self.acknowledged(*n)));
         let mut lacks = BTreeMap::new();
-        for &n in members {
+        for n in members {
             let keys: BTreeSet<u64> =
                 serde_json::from_str(&self.eval(n, ":mnesia.dirty_all_keys(:writes)")?)?;
             lacks.insert(n, all.difference(&keys).count());

@@ -5,6 +5,7 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use anyhow::Result;
+use rustix::process::Signal;
 use trunkline::{Node, Topology};
 use trunkline_interop::mnesia::Role::{self, Absent, Idle, Own, Shared};
 use trunkline_interop::mnesia::{COOKIE, Fleet, PATIENCE, name};
@@ -16,6 +17,12 @@ use trunkline_interop::wait;
 const BROKEN: Duration = Duration::from_secs(18);
 
 const HELD: &str = "the boot waits, because Mnesia";
+
+/// The application logs this when its wait for the peers has ended.
+const BOOTED: &str = "boot: ";
+
+/// Longer than the 5 s of `await`.
+const PAST_AWAIT: Duration = Duration::from_secs(7);
 
 const OTHER_COOKIE: &str = "another-0123456789-abcdefghij";
 
@@ -56,6 +63,115 @@ fn newcomers_with_and_without_mnesia_beside_a_broken_path_lose_no_write() -> Res
 
     join_beside_broken_path(&mut fleet, &[(4, Shared), (5, Absent)], 2)?;
     fleet.kept_links(&[1, 2, 3])
+}
+
+#[test]
+fn newcomer_whose_network_is_late_makes_no_second_database() -> Result<()> {
+    join_with_late_network(Shared, &[]).map(drop)
+}
+
+#[test]
+#[ignore = "the long tier: cargo xtask test --all repeats"]
+fn late_network_under_learn_makes_no_second_database() -> Result<()> {
+    join_with_late_network(Shared, &[("BASENAME", "learn")]).map(drop)
+}
+
+/// Host 3 joins two members. They drop its packets until its `await` has run out.
+pub(crate) fn join_with_late_network(
+    role: Role,
+    variables: &[(&'static str, &'static str)],
+) -> Result<Fleet> {
+    let mut fleet = Fleet::new(3)?;
+    fleet.variables = variables.to_vec();
+    fleet.boot_members(&[role; 2])?;
+    fleet.until_whole();
+
+    fleet.cut(3, 1)?;
+    fleet.cut(3, 2)?;
+    fleet.start(3, role)?;
+    fleet.until_logged(3, "trunkline: attached");
+    sleep(PAST_AWAIT);
+    fleet.repair()?;
+    fleet.audit()?;
+    fleet.kept_links(&[1, 2, 3])?;
+    Ok(fleet)
+}
+
+/// The last host boots, and can't reach host 2.
+fn fleet_with_held_boot(members: &[Role]) -> Result<Fleet> {
+    let newcomer = u8::try_from(members.len())? + 1;
+    let mut fleet = fleet(newcomer, members)?;
+    fleet.cut(newcomer, 2)?;
+    fleet.start(newcomer, Shared)?;
+    fleet.until_logged(newcomer, HELD);
+    Ok(fleet)
+}
+
+#[test]
+fn held_boot_outlasts_a_members_restart_and_a_killed_agent() -> Result<()> {
+    let mut fleet = fleet_with_held_boot(&[Shared, Shared])?;
+    fleet.stop(1)?;
+    // The newcomer has time to dial the member before its child.
+    fleet.variables = vec![("TO_CHILD", "6000")];
+    fleet.start(1, Shared)?;
+    wait::until("the member's boot", PATIENCE, || {
+        fleet.line(3, BOOTED).or_else(|| fleet.line(1, BOOTED))
+    });
+    assert_eq!(fleet.line(3, BOOTED), None, "{}", fleet.log(3));
+    fleet.until_booted(1);
+
+    kill_agent_of_held_boot(&fleet)
+}
+
+#[test]
+#[ignore = "the long tier: cargo xtask test --all repeats"]
+fn held_boot_outlasts_a_killed_agent() -> Result<()> {
+    kill_agent_of_held_boot(&fleet_with_held_boot(&[Shared, Shared])?)
+}
+
+fn kill_agent_of_held_boot(fleet: &Fleet) -> Result<()> {
+    fleet.signal_agent(3, Signal::KILL)?;
+    fleet.never_logs(3, BOOTED, PAST_AWAIT);
+    fleet.repair()?;
+    fleet.audit()
+}
+
+#[test]
+#[ignore = "the long tier: cargo xtask test --all repeats"]
+fn held_boot_goes_on_when_the_members_have_left_the_list() -> Result<()> {
+    let mut fleet = fleet_with_held_boot(&[Shared, Shared, Absent])?;
+    fleet.stop(1)?;
+    fleet.stop(2)?;
+    fleet.never_logs(4, BOOTED, PAST_AWAIT);
+
+    fleet.set_listed(1, false)?;
+    fleet.set_listed(2, false)?;
+    // Half of `removal_grace`.
+    fleet.never_logs(4, BOOTED, Duration::from_secs(15));
+    fleet.until_booted(4);
+    let warning = fleet.until_logged(4, "no longer listed");
+    assert!(warning.contains("[warning]"), "{warning}");
+    fleet.audit()
+}
+
+#[test]
+#[ignore = "the long tier: cargo xtask test --all repeats"]
+fn frozen_agent_holds_no_boot_that_has_only_loaded_mnesia() -> Result<()> {
+    let mut fleet = fleet(2, &[Idle])?;
+    // The first round can't end before the agent is frozen.
+    fleet.host(2).firewall(&["udp sport 53 drop"])?;
+    fleet.start(2, Idle)?;
+    fleet.until_logged(2, "trunkline: attached");
+    fleet.signal_agent(2, Signal::STOP)?;
+    fleet.repair()?;
+
+    println!("{}", fleet.until_booted(2));
+    fleet.until_logged(2, "the application starts anyway");
+    assert_eq!(fleet.line(2, "the boot waits"), None);
+
+    fleet.signal_agent(2, Signal::CONT)?;
+    fleet.until_whole();
+    Ok(())
 }
 
 #[test]
@@ -239,22 +355,32 @@ fn members_that_restart_together_beside_a_broken_path_lose_no_write() -> Result<
 
 #[test]
 #[ignore = "the long tier: cargo xtask test --all repeats"]
-fn newcomers_under_exec_cost_the_members_no_write() -> Result<()> {
+fn newcomers_under_exec_lose_no_write() -> Result<()> {
     let mut fleet = Fleet::new(4)?;
     fleet.under_exec = true;
     fleet.boot_members(&[Shared, Shared])?;
-    // No boot can be held here, so host 4 makes a database of its own.
-    for (n, role) in [(3, Absent), (4, Shared)] {
-        fleet.cut(n, 2)?;
-        fleet.start(n, role)?;
-    }
-    sleep(BROKEN);
-    fleet.repair()?;
-    println!(
-        "with the newcomer: {:?}",
-        fleet.audit().map_err(|it| it.to_string())
-    );
-    fleet.audit_of(&[1, 2])
+    join_beside_broken_path(&mut fleet, &[(3, Absent), (4, Shared)], 2)
+}
+
+#[test]
+#[ignore = "the long tier: cargo xtask test --all repeats"]
+fn newcomer_under_exec_does_not_start_while_its_path_stays_broken() -> Result<()> {
+    let mut fleet = Fleet::new(3)?;
+    fleet.under_exec = true;
+    fleet.boot_members(&[Shared, Shared])?;
+    fleet.cut(3, 2)?;
+    fleet.start(3, Shared)?;
+
+    wait::until("the end of the wait", PATIENCE, || {
+        fleet
+            .line(3, BOOTED)
+            .or_else(|| fleet.line(3, ":kept_out_of_mnesia"))
+    });
+    assert_eq!(fleet.line(3, BOOTED), None, "{}", fleet.log(3));
+    assert!(!fleet.until_ended(3)?.success(), "{}", fleet.log(3));
+    fleet.stop(3)?;
+    fleet.audit()?;
+    fleet.kept_links(&[1, 2])
 }
 
 #[test]

@@ -1,14 +1,16 @@
-//! `Trunkline.Singleton` at a boot whose wait for the peers runs out. The package's own tests have
-//! its other rules.
+//! `Trunkline.Singleton` at a boot whose wait for the peers runs out. `kept_out.rs` and the package's
+//! own tests have its other rules.
 
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result};
 use trunkline_interop::member::PATIENCE;
+use trunkline_interop::mnesia::Role;
 use trunkline_interop::reliability::{Kind, Mesh};
 use trunkline_interop::wait;
 
+use crate::mnesia::join_with_late_network;
 use crate::trials::trial;
 
 /// Longer than a singleton waits for the first round.
@@ -55,6 +57,29 @@ fn boot_that_ends_before_a_far_peer_is_met_starts_no_second_copy() -> Result<()>
     takes_over(&mut mesh, 2)
 }
 
+#[test]
+#[ignore = "the long tier: cargo xtask test --all repeats"]
+fn newcomer_whose_network_is_late_starts_no_second_copy() -> Result<()> {
+    starts_no_copy_while_network_is_late(&[("SINGLETON", "1")])
+}
+
+#[test]
+#[ignore = "the long tier: cargo xtask test --all repeats"]
+fn late_network_under_learn_starts_no_second_copy() -> Result<()> {
+    starts_no_copy_while_network_is_late(&[("SINGLETON", "1"), ("BASENAME", "learn")])
+}
+
+fn starts_no_copy_while_network_is_late(variables: &[(&'static str, &'static str)]) -> Result<()> {
+    let fleet = join_with_late_network(Role::Absent, variables)?;
+    fleet.never_logs(3, "singleton: runs", CLAIM);
+    let starts = [1, 2].map(|n| fleet.log(n).matches("singleton: runs").count());
+    assert_eq!(starts, [1, 0]);
+
+    let warning = "no listed peer has answered after 5000 ms, the application starts anyway";
+    fleet.until_logged(3, warning);
+    Ok(())
+}
+
 /// The wait has run out on one of these hosts.
 fn until_wait_has_run_out(mesh: &Mesh, hosts: RangeInclusive<u8>) {
     wait::until("the boot's warning", PATIENCE, || {
@@ -80,7 +105,7 @@ fn takes_over(mesh: &mut Mesh, host: u8) -> Result<()> {
 }
 
 /// The host of each start of the singleton.
-fn starts(mesh: &Mesh) -> Vec<u8> {
+pub(crate) fn starts(mesh: &Mesh) -> Vec<u8> {
     let events = mesh.events().into_iter();
     let starts = events.filter(|it| it.kind == Kind::Singleton(true));
     starts.map(|it| it.on).collect()
