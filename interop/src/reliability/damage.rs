@@ -46,7 +46,10 @@ impl Mesh {
     }
 
     /// Answers every TCP packet between two hosts with a reset.
-    pub(super) fn refuse(&mut self, one: u8, other: u8) -> Result<()> {
+    ///
+    /// # Errors
+    /// When `nft` refuses.
+    pub fn refuse(&mut self, one: u8, other: u8) -> Result<()> {
         self.breaks(one, Some(other));
         for (from, to) in [(one, other), (other, one)] {
             // The other firewall's resets must pass, or the path would only drop packets.

@@ -25,6 +25,7 @@ mod freeze;
 mod global_names;
 mod grows;
 mod ipv6;
+mod kept_out;
 mod lab;
 mod leaves;
 mod lost_names;
