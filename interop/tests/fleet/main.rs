@@ -4,6 +4,7 @@
 
 mod alarms;
 mod api_troubles;
+mod booting_peers;
 mod broken_joins;
 mod cpu_quota;
 mod day;
