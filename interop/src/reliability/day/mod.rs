@@ -218,6 +218,7 @@ impl Day {
             step,
             source: self.source,
             network: self.network,
+            dials_early: self.source.dials_early(self.player),
             opens_port_late: self.source == Source::Api && self.service.is_none(),
             actions: &actions,
             events: &cluster.mesh.events(),

@@ -2,7 +2,7 @@
 
 use super::Network;
 use super::script::{Action, Event};
-use crate::reliability::Source;
+use crate::reliability::{Player, Source};
 
 impl Source {
     /// The sources under which a day runs.
@@ -54,9 +54,9 @@ impl Source {
         matches!(self, Self::Dns | Self::Kubernetes | Self::Api)
     }
 
-    /// Whether the library's running nodes dial a listed peer before its child.
-    pub(super) const fn dials_early(self) -> bool {
-        matches!(self, Self::Dns | Self::Kubernetes)
+    /// Whether this player's running nodes dial a listed peer before its child.
+    pub(super) const fn dials_early(self, player: Player) -> bool {
+        player.is_library() && matches!(self, Self::Dns | Self::Kubernetes)
     }
 
     /// How many milliseconds the drop and the takeover may take, if `action` kills a host.

@@ -28,7 +28,7 @@ pub enum Surprise {
     Unsettled,
     /// A singleton of a Rust service ran, and answered nobody for 2 s.
     Stall,
-    /// A call found a booting member without its worker, where the library makes no link yet.
+    /// A call found a booting member without its worker, although its peers wait for its child.
     NoWorker,
 }
 
@@ -37,6 +37,8 @@ pub(super) struct Timeline<'a> {
     pub(super) step: &'a Step,
     pub(super) source: Source,
     pub(super) network: Network,
+    /// Whether running nodes dial a listed peer before its child.
+    pub(super) dials_early: bool,
     /// Whether a node passes its health check only after its boot.
     pub(super) opens_port_late: bool,
     pub(super) window: Range<u64>,
@@ -194,7 +196,7 @@ impl Timeline<'_> {
                 Kind::Booted => dialling.retain(|it| *it != event.on),
                 Kind::Up(peer) if dialling.contains(&event.on) => dialled.extend([peer]),
                 Kind::Responds(false) => dialled.retain(|it| *it != event.on),
-                Kind::NoWorker(peer) if !self.source.dials_early() && !dialled.contains(&peer) => {
+                Kind::NoWorker(peer) if !self.dials_early && !dialled.contains(&peer) => {
                     *failed.entry(peer).or_default() += 1;
                 }
                 _ => {}
@@ -344,6 +346,7 @@ mod tests {
             step: &step,
             source,
             network,
+            dials_early: false,
             opens_port_late: source == Source::Api,
             window: 1000..30_000,
             actions: &Vec::from_iter(step.cues.iter().map(|cue| (1000, *cue))),
@@ -419,14 +422,14 @@ mod tests {
     }
 
     #[test]
-    fn call_without_a_worker_counts_only_where_the_library_would_not_have_dialled() {
+    fn call_without_a_worker_counts_except_after_the_first_dials_of_a_fixed_list() {
         let events = [
             (1500, 2, Kind::Waits),
             (1600, 2, Kind::Up(3)),
             (1700, 1, Kind::NoWorker(3)),
         ];
         for (source, events, count) in [
-            (Source::Dns, &events[1..], 0),
+            (Source::Dns, &events[1..], 1),
             (Source::Fixed, &events[1..], 1),
             (Source::Fixed, &events[..], 0),
             (Source::Gossip, &events[..], 1),

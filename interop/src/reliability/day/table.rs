@@ -24,7 +24,7 @@ pub fn row(day: &Day, seeds: &str, days: &[Tally]) -> String {
     let counts = COLUMNS.map(|(kind, _)| match kind {
         Surprise::Warning if day.player.is_library() => "not checked".to_owned(),
         Surprise::Stall if day.service.is_none() => "not checked".to_owned(),
-        Surprise::NoWorker if day.source.dials_early() || day.service.is_some() => {
+        Surprise::NoWorker if day.source.dials_early(day.player) || day.service.is_some() => {
             "not checked".to_owned()
         }
         _ => surprises().filter(|it| **it == kind).count().to_string(),
