@@ -37,8 +37,8 @@ fn restarted_node_gets_no_link_before_its_child() -> Result<()> {
 fn newcomer_whose_own_dns_is_behind_boots_with_its_peers() -> Result<()> {
     let mut mesh = releases(1)?;
     // Host 2 gets NXDOMAIN, and host 3 only its own address.
-    mesh.omit(&[(2, 1), (2, 2), (2, 3), (3, 1), (3, 2)])?;
     for n in [2, 3] {
+        mesh.omit(&[(n, 1), (n, 2)])?;
         let boot = boot(&mut mesh, n)?;
         let is_met = |peer| boot.contains(&Kind::Up(peer));
         assert!((1..n).all(is_met), "{n}: {boot:?}\n{}", mesh.report());
@@ -52,7 +52,7 @@ fn newcomer_whose_own_dns_is_behind_boots_with_its_peers() -> Result<()> {
     Ok(())
 }
 
-/// Starts a listed node, and its application when host 1 has found it. Returns its links, and the
+/// Starts a listed node, and its application when the hosts before it have found it. Returns its links, and the
 /// start and the end of its child's wait, in their order and up to that end.
 fn boot(mesh: &mut Mesh, n: u8) -> Result<Vec<Kind>> {
     let earlier = mesh.events().iter().filter(|it| it.on == n).count();
@@ -63,10 +63,12 @@ fn boot(mesh: &mut Mesh, n: u8) -> Result<Vec<Kind>> {
     };
 
     mesh.start_without_application(n, true)?;
-    wait::until("host 1 finds the node", PATIENCE, || {
-        let is_asked = wait::seen(mesh.status(1).ok()?).contains("booting");
-        (is_asked || boot(mesh).contains(&Kind::Up(1))).then_some(())
-    });
+    for peer in 1..n {
+        wait::until("a peer finds the node", PATIENCE, || {
+            let is_asked = wait::seen(mesh.status(peer).ok()?).contains("booting");
+            (is_asked || boot(mesh).contains(&Kind::Up(peer))).then_some(())
+        });
+    }
     mesh.start_application(n)?;
     Ok(wait::until("the end of the boot", PATIENCE, || {
         let kinds = boot(mesh);
