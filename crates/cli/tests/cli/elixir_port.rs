@@ -1,7 +1,41 @@
 //! What the Elixir package needs of the binary.
 
+use std::io::{BufRead as _, BufReader, Write as _};
+use std::process::Stdio;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use trunkline_etf::{Limits, Term};
+
 use crate::manual::root;
-use crate::support::TRUNKLINE;
+use crate::support::{TRUNKLINE, free_port, trunkline};
+
+#[test]
+fn port_ignores_unknown_lines_and_ends_at_stop() {
+    let home = tempfile::tempdir().unwrap();
+    let mut port = trunkline("elixir-port --without-step a@127.0.0.1")
+        .env("XDG_RUNTIME_DIR", home.path())
+        .env("ERL_EPMD_PORT", free_port().to_string())
+        .env("RELEASE_COOKIE", "QWERTZUIOPASDFGHJKLYX")
+        .stdin(Stdio::piped())
+        .stderr(Stdio::piped())
+        .spawn()
+        .unwrap();
+    let mut input = port.stdin.take().unwrap();
+    let lines = BufReader::new(port.stderr.take().unwrap()).lines();
+    let mut messages = lines.filter_map(|line| {
+        let bytes = STANDARD.decode(line.unwrap().strip_prefix("term:")?);
+        let message = Term::decode(&bytes.unwrap().into(), &Limits::default()).unwrap();
+        Some(message.to_string())
+    });
+
+    input.write_all(b"later_request\n\xff\n\nstatus\n").unwrap();
+    assert!(messages.any(|it| it.starts_with("{status,")));
+
+    // The input stays open.
+    input.write_all(b"stop\n").unwrap();
+    assert!(port.wait().unwrap().success());
+}
 
 #[test]
 fn binary_has_the_protocol_of_the_package() {

@@ -1,9 +1,6 @@
 //! Environment variables of the attached node.
 
-use std::panic::{RefUnwindSafe, UnwindSafe};
-use std::sync::{Arc, PoisonError, RwLock, Weak};
-
-use trunkline_node::Resolve;
+use std::sync::{PoisonError, RwLock, Weak};
 
 use super::Session;
 use crate::beam::calls::Beam;
@@ -13,12 +10,7 @@ use crate::beam::two_cookies::CookieOwners;
 #[derive(Clone, Debug)]
 pub struct NodeEnvironment {
     pub(super) session: Weak<RwLock<Option<Session>>>,
-    pub(super) resolver: Arc<dyn Resolve>,
 }
-
-// The resolver would take these traits away. A lookup that panicked can be repeated.
-impl UnwindSafe for NodeEnvironment {}
-impl RefUnwindSafe for NodeEnvironment {}
 
 impl NodeEnvironment {
     /// The value of a variable. `None` if it isn't set, or the node can't be asked now.
@@ -45,11 +37,6 @@ impl NodeEnvironment {
     /// A new process on the hidden node with which the agent is attached. `None` while it isn't.
     pub fn agent_process(&self) -> Option<trunkline_node::Process> {
         Some(self.beam()?.node.process())
-    }
-
-    /// See [`super::Attached::resolver`].
-    pub fn resolver(&self) -> Arc<dyn Resolve> {
-        Arc::clone(&self.resolver)
     }
 
     pub(super) fn beam(&self) -> Option<Beam> {

@@ -212,7 +212,7 @@ impl Node {
         let failed = |refused| Err(Reason::EpmdUnreachable { addr, refused }).into();
         match event {
             Up(_) => {
-                engine.connect_result(now, peer, Ok(()).into());
+                engine.link_up(now, peer);
                 self.joins.links.insert(peer.clone());
             }
             Down(_, why) => {
