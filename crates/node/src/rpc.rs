@@ -7,6 +7,7 @@ use thiserror::Error;
 use tokio::sync::oneshot;
 use tokio::time::{sleep, timeout};
 use trunkline_etf::{Atom, Pid, Reference, Term, atom, term};
+use trunkline_proto::redact::atoms_only;
 use trunkline_proto::{Flags, NodeName, Reason};
 
 use crate::call::{CallError, call_over};
@@ -299,18 +300,18 @@ fn outcome(id: &Reference, reason: Term) -> Result<Term, RpcError> {
     }
 }
 
-/// How a call failed.
+/// How a call failed. Its text has only the atoms of a term, because the rest may be a secret.
 #[derive(Clone, Debug, PartialEq, Error)]
 #[non_exhaustive]
 pub enum RpcError {
     /// The function threw this.
-    #[error("it threw {0}")]
+    #[error("it threw {}", atoms_only(.0))]
     Throw(Term),
     /// The function, or something that killed it, exited with this.
-    #[error("it exited with {0}")]
+    #[error("it exited with {}", atoms_only(.0))]
     Exit(Term),
     /// The function failed.
-    #[error("it failed with {reason}")]
+    #[error("it failed with {}", atoms_only(reason))]
     Error {
         /// The error: `undef`, `badarg`, `{badmatch, …}`.
         reason: Term,

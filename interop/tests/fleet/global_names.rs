@@ -62,7 +62,7 @@ fn disagreement_after_a_lost_link_is_named_everywhere_and_the_advice_repairs_it(
         "✗ global the nodes disagree about global names: :singleton is <0.".to_owned(),
         format!("> on {one} for {one}, {two}, but <0."),
         format!("> on {four} for {four}, but unknown to {three};"),
-        format!("{{:session, {TOKEN:?}}} is <0."),
+        "{:session, _} is <0.".to_owned(),
     ] {
         assert!(finding.contains(&part), "{part}: {finding}");
     }

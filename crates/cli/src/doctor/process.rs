@@ -7,6 +7,7 @@ use futures_util::future::join_all;
 use trunkline_cluster::eval::{Program, Route, millis};
 use trunkline_etf::Term;
 use trunkline_proto::NodeName;
+use trunkline_proto::redact::atoms_only;
 
 use super::cluster::Cluster;
 use super::links::Survey;
@@ -91,10 +92,10 @@ fn description(row: &Term) -> Option<(Term, String)> {
     };
     let mut text = text.to_text()?;
     let name = answer::name(name);
-    let label = (!label.is_atom("undefined")).then(|| {
-        let label = label.to_text().unwrap_or_else(|| label.to_string());
-        label.chars().take(MAX_LABEL).collect()
-    });
+    // A label may hold a secret, and the report goes into tickets.
+    let label = (!label.is_atom("undefined")).then(|| atoms_only(label));
+    let label = label.filter(|it| it != "_");
+    let label = label.map(|it| it.chars().take(MAX_LABEL).collect());
     let started = || Some(function(initial_call)?.1);
     if let Some(name) = name.or(label).or_else(started) {
         text += &format!(" ({name})");
@@ -127,11 +128,11 @@ mod tests {
                 "(cache) in cache:fill/1",
             ),
             (
-                "[], {job, 7}, undefined, [{timer, sleep, 1}, {global, trans, 4}, {'Elixir.Job', run, 0}]",
-                "({job,7}) in timer:sleep/1 from Job.run/0",
+                "[], {job, <<\"hush\">>}, undefined, [{timer, sleep, 1}, {global, trans, 4}, {'Elixir.Job', run, 0}]",
+                "({:job, _}) in timer:sleep/1 from Job.run/0",
             ),
             (
-                "[], undefined, {pool, init, 1}, [{gen_server, loop, 7}]",
+                "[], <<\"hush\">>, {pool, init, 1}, [{gen_server, loop, 7}]",
                 "(pool:init/1) in gen_server:loop/7",
             ),
         ] {

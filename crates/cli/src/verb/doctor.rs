@@ -38,7 +38,7 @@ pub(crate) struct Args {
     /// (OTP 27 or newer)
     #[arg(long)]
     senders: bool,
-    /// Also write every check to FILE, as text for a ticket. It has no cookie or key, but can have global names and errors of your application
+    /// Also write every check to FILE, as text for a ticket. It has no cookie or key, and of your application only atoms
     #[arg(long, value_name = "FILE")]
     report: Option<PathBuf>,
     #[command(flatten)]

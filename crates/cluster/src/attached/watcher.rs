@@ -6,6 +6,7 @@
 
 use trunkline_etf::{Pid, Term};
 use trunkline_proto::NodeName;
+use trunkline_proto::redact::atoms_only;
 use trunkline_reconcile::{LinkEnd, Membership};
 
 use crate::beam::membership;
@@ -245,9 +246,11 @@ fn down_reason(info: &Term) -> LinkEnd {
     pairs
         .filter_map(Term::as_tuple)
         .find_map(|pair| match pair {
-            [key, reason] if key.is_atom("nodedown_reason") => {
-                Some(reason.to_string().as_str().into())
-            }
+            // The crash of a link's process may quote a message of the application.
+            [key, reason] if key.is_atom("nodedown_reason") => Some(match reason.as_atom() {
+                Some(_) => reason.to_string().as_str().into(),
+                None => atoms_only(reason).as_str().into(),
+            }),
             _ => None,
         })
         .unwrap_or_else(|| "no reason given".into())
@@ -282,7 +285,12 @@ mod tests {
         ]);
         assert_eq!(
             parse(&event("nodedown", vec![why])),
-            Some(Seen::Down(b, "net_tick_timeout".into()))
+            Some(Seen::Down(b.clone(), "net_tick_timeout".into()))
+        );
+        let crash = r#"{nodedown_reason, {badarg, <<"hush">>}}"#.parse().unwrap();
+        assert_eq!(
+            parse(&event("nodedown", vec![crash])),
+            Some(Seen::Down(b, "{:badarg, _}".into()))
         );
         assert_eq!(parse(&Term::atom("hello")), None);
         assert_eq!(parse(&event("nodesideways", vec![])), None);

@@ -4,14 +4,16 @@ defmodule Trunkline.Singleton.Alarm do
   # So it ends with that process, and `doctor` can read it during a slow `init`.
 
   alias Trunkline.{Events, Log}
+  alias Trunkline.Singleton.Reason
 
   @opaque t :: {:ets.tid(), map()}
 
   @doc "Raises the alarm, or only notes the latest failure if `alarm` is raised."
   @spec set(t() | nil, term(), String.t()) :: t()
   def set(alarm, id, what) do
-    text = "the singleton #{inspect(id)} #{what}"
-    {table, _event} = alarm = alarm || new(%{code: "singleton_fails", text: Log.printable(text), subject: inspect(id)})
+    subject = Reason.outline(id)
+    text = "the singleton #{subject} #{what}"
+    {table, _event} = alarm = alarm || new(%{code: "singleton_fails", text: Log.printable(text), subject: subject})
     :ets.insert(table, {:text, text})
     alarm
   end

@@ -180,7 +180,7 @@ fn stuck_lock_growing_mailbox_and_frozen_node_are_named() -> Result<()> {
          [steady ! N || N <- lists:seq(1, 20000)],
          spawn(fun More() -> slow ! more, timer:sleep(100), More() end)",
     )?;
-    let lock = format!("> (migration) in timer:sleep/1 on {C}");
+    let lock = format!("> (:migration) in timer:sleep/1 on {C}");
     let mailbox = format!("> (slow) in timer:sleep/1 on {B} has 50");
     let out = shows(&site, &[], 0, &["schema by <0.", &lock, &mailbox]);
     assert!(!out.contains("steady"), "{out}");

@@ -114,21 +114,11 @@ async fn many_long_names_with_control_characters_give_one_short_line() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn doctor_shows_names_as_elixir_writes_them_and_the_alarm_only_their_atoms() {
-    const ROOM: &str = "lobby-0b6f7c1e-5d0a-4c57-9a0e-3f1d2b8c7a64";
-    let room = Term::tuple([Term::atom("Elixir.MyApp.Room"), Term::from(ROOM)]);
-    for (name, shown, redacted) in [
-        (Term::from("billing"), r#""billing" is"#.to_owned(), "_"),
-        (
-            room,
-            format!(r#"{{MyApp.Room, "{ROOM}"}} is"#),
-            "{MyApp.Room, _}",
-        ),
-    ] {
+async fn text_has_only_the_atoms_of_a_name() {
+    let room = Term::tuple([Term::atom("Elixir.MyApp.Room"), Term::from("hush")]);
+    for (name, shown) in [(Term::from("hush"), "_"), (room, "{MyApp.Room, _}")] {
         let tables = with("--", 'a', |it| it.owners.extend([(name, process('a'))]));
-        let found = lasting(tables).await;
-        let (text, alarm) = (found[0].text(), found[0].redacted_text());
-        assert!(text.contains(&shown), "{text}");
-        assert!(alarm.contains(&format!("names: {redacted} is")), "{alarm}");
+        let text = lasting(tables).await[0].text();
+        assert!(text.contains(&format!("names: {shown} is")), "{text}");
     }
 }
