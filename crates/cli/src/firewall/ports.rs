@@ -156,18 +156,24 @@ pub(super) async fn find(
     Ok(ports)
 }
 
-/// Why rules for `wanted` must not replace those for `covered`: another release may listen there.
+/// Why rules for `wanted` must not replace those for `covered`: a port may be that of another
+/// release, which need not run now.
 pub(super) fn refuse_uncovering(covered: &[PortRange], wanted: &[PortRange]) -> Option<String> {
-    let uncovered = listeners(TCP).into_iter().map(PortRange::from);
-    let uncovered =
-        Vec::from_iter(uncovered.filter(|it| it.overlaps(covered) && !it.overlaps(wanted)));
-    let ranges = covered.iter().filter(|range| range.overlaps(&uncovered));
-    (!uncovered.is_empty()).then(|| {
+    let uncovered = (1..=u16::MAX).map(PortRange::from);
+    let uncovered = uncovered.filter(|it| it.overlaps(covered) && !it.overlaps(wanted));
+    let mut ranges = Vec::<PortRange>::new();
+    for port in uncovered {
+        match ranges.last_mut() {
+            Some(range) if range.last + 1 == port.first => range.last = port.last,
+            _ => ranges.push(port),
+        }
+    }
+    (!ranges.is_empty()).then(|| {
         format!(
-            "the new rules would uncover TCP {}, where a program listens · if that is another release, \
+            "the new rules would uncover TCP {} · if that belongs to another release, \
              add --port {} and --allow with its peers; if not, run --remove --apply first",
-            join(&uncovered, ", "),
-            join(ranges, ",")
+            join(&ranges, ", "),
+            join(&ranges, ",")
         )
     })
 }

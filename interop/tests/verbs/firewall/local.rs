@@ -150,16 +150,21 @@ fn admits_members_only(
     let second = format!("{backend} --port 9381-9390");
     for (code, flag) in [(0, ""), (1, " --apply")] {
         let said = firewall(host, code, &format!("{second}{flag}"))?;
-        let is_named = said.err.contains("TCP 9375,") && said.err.contains("--port 9370-9380 ");
+        let is_named = said.err.contains("--port 9370-9380 ");
         ensure!(is_named, "{said:?}");
     }
     assert_eq!(rules()?, applied);
     firewall(host, 0, &format!("{second} --port 9370-9380 --apply"))?;
     expect(&outsider, host, &CLUSTER, false)?;
 
-    // The members change, and the range without a listener goes. The existing link stays.
+    // The second release is stopped, so nothing listens in its range.
+    let said = firewall(host, 1, &apply)?;
+    ensure!(said.err.contains("uncover TCP 9381-9390 "), "{said:?}");
+
+    // The members change. The existing link stays.
     list(host, &outsider)?;
-    firewall(host, 0, &format!("{apply} --allow 10.21.0.0/24,10.21.0.7"))?;
+    let more = "--port 9381-9390 --allow 10.21.0.0/24,10.21.0.7";
+    firewall(host, 0, &format!("{apply} {more}"))?;
     expect(&outsider, host, &CLUSTER, true)?;
     expect(&member, host, &CLUSTER, false)?;
     assert!(ping().is_some());
