@@ -50,8 +50,7 @@ fn document(text: &str, value_of: fn(&str, ScalarStyle) -> Value) -> Result<Valu
                 None => continue,
             },
             Event::Scalar(text, style, ..) => match open.last() {
-                // A key is never a number.
-                Some(Open::Map(_, None)) => scalar(&text, style),
+                Some(Open::Map(_, None)) => Value::String(text.into_owned()),
                 _ => value_of(&text, style),
             },
             // A few of them can stand for gigabytes.
@@ -74,12 +73,18 @@ fn document(text: &str, value_of: fn(&str, ScalarStyle) -> Value) -> Result<Valu
     Ok(Value::Null)
 }
 
+/// The words are those of YAML 1.1, which `kubectl` reads.
 fn scalar(text: &str, style: ScalarStyle) -> Value {
     match text {
-        "" | "~" | "null" if style == ScalarStyle::Plain => Value::Null,
-        "true" if style == ScalarStyle::Plain => Value::Bool(true),
-        "false" if style == ScalarStyle::Plain => Value::Bool(false),
-        text => Value::String(text.to_owned()),
+        _ if style != ScalarStyle::Plain => Value::String(text.to_owned()),
+        "" | "~" | "null" | "Null" | "NULL" => Value::Null,
+        "true" | "True" | "TRUE" | "y" | "Y" | "yes" | "Yes" | "YES" | "on" | "On" | "ON" => {
+            Value::Bool(true)
+        }
+        "false" | "False" | "FALSE" | "n" | "N" | "no" | "No" | "NO" | "off" | "Off" | "OFF" => {
+            Value::Bool(false)
+        }
+        _ => Value::String(text.to_owned()),
     }
 }
 
@@ -97,6 +102,13 @@ mod tests {
         assert_eq!(read(text), Ok(value));
         assert_eq!(read(r#"{"a": ["b"]}"#), Ok(json!({"a": ["b"]})));
         assert_eq!(read(""), Ok(Value::Null));
+    }
+
+    #[test]
+    fn booleans_are_those_of_kubectl() {
+        let text = "on: [True, YES, on, y, False, No, OFF, n, NULL, 'True', tRue]";
+        let words = json!([true, true, true, true, false, false, false, false, null, "True", "tRue"]);
+        assert_eq!(read(text), Ok(json!({"on": words})));
     }
 
     #[test]

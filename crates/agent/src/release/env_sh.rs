@@ -1,9 +1,9 @@
 //! Reads `env.sh` of a mix release without running it.
 
-use std::fs;
 use std::path::{Path, PathBuf};
 
 use trunkline_discovery::platform::{Env, Named};
+use trunkline_discovery::text::read_lossy;
 
 use super::erl_flags::VARIABLES;
 
@@ -17,7 +17,7 @@ pub struct EnvSh {
 
 impl EnvSh {
     pub(super) fn read(path: &Path, env: Env) -> Option<Self> {
-        Some(Self::new(path, &fs::read_to_string(path).ok()?, env))
+        Some(Self::new(path, &read_lossy(path)?, env))
     }
 
     fn new(path: &Path, script: &str, env: Env) -> Self {
@@ -95,10 +95,12 @@ impl EnvSh {
         super::release_node(&env).ok()?
     }
 
-    /// The place of a variable and its value, unless a shell has to compute the value.
+    /// The place of a variable and its value, unless a shell has to compute the value, or it is
+    /// not UTF-8.
     pub fn literal(&self, name: &str) -> Option<(String, String)> {
         let assigned = self.assigned(name);
-        assigned.filter(|(_, it)| !it.is_empty() && !it.contains(['$', '`', '\\', ' ']))
+        let signs = ['$', '`', '\\', ' ', char::REPLACEMENT_CHARACTER];
+        assigned.filter(|(_, it)| !it.is_empty() && !it.contains(signs))
     }
 
     /// The place of a variable and all its values, with known variables filled in. The values are
@@ -169,6 +171,15 @@ mod tests {
 
     fn script(code: &str) -> EnvSh {
         EnvSh::new(Path::new(""), code, Env::from_iter([("", "")]))
+    }
+
+    #[test]
+    fn comment_in_latin_1_changes_nothing() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(&file, b"# f\xFCr alle\nA=a # \xE4\nB=\xE4\n").unwrap();
+        let script = EnvSh::read(file.path(), Env::from_iter([("", "")])).unwrap();
+        assert_eq!(script.literal("A").unwrap().1, "a");
+        assert!(script.sets("B") && script.literal("B").is_none());
     }
 
     #[test]

@@ -1,8 +1,9 @@
 //! The folder that `gleam export erlang-shipment` makes. Its `entrypoint.sh` starts `erl` without a
 //! name.
 
-use std::fs;
 use std::path::Path;
+
+use trunkline_discovery::text::read_lossy;
 
 use super::Launch;
 
@@ -23,7 +24,7 @@ impl Shipment {
         let first = launch.argv.get(1).map(Path::new);
         let mut paths = [launch.path].into_iter().chain(first);
         let script = paths.find(|path| path.ends_with("entrypoint.sh") && path.is_file())?;
-        Self::parse(&fs::read_to_string(script).ok()?)
+        Self::parse(&read_lossy(script)?)
     }
 
     fn parse(script: &str) -> Option<Self> {

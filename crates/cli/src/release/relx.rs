@@ -1,11 +1,10 @@
 //! What `exec` checks of a relx release. Its script takes the name and the cookie from `vm.args`,
 //! for every command.
 
-use std::fs;
-
 use trunkline_agent::erl_flags::ErlFlags;
 use trunkline_agent::identity::release::Launch;
 use trunkline_discovery::platform::{Env, FoundCookie};
+use trunkline_discovery::text::read_lossy;
 
 /// Warns when `vm.args` has another cookie than `RELEASE_COOKIE`, as the file that
 /// `rebar3 new release` writes does.
@@ -29,7 +28,7 @@ pub(crate) fn warn_of_other_shells(launch: Launch<'_>, flags: &ErlFlags, env: &E
     if !is_filled_in || env.get("RELEASE_NODE").is_some() {
         return;
     }
-    if fs::read_to_string(launch.path).is_ok_and(|script| !script.contains("trunkline")) {
+    if read_lossy(launch.path).is_some_and(|script| !script.contains("trunkline")) {
         tracing::warn!(
             "ping, rpc and stop of this release will not find the node from another shell · {} · \
              add the start script from the manual's guide to rebar3",

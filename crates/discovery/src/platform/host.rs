@@ -1,6 +1,5 @@
 //! A host of no known platform. Uses its own addresses.
 
-use std::fs;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, UdpSocket};
 use std::time::Duration;
@@ -242,7 +241,7 @@ pub fn completed(alive: &str, env: &Env) -> Option<NodeName> {
 /// The domain as OTP finds it (`inet_config`): `domain` of `resolv.conf`, otherwise the long name
 /// beside the short one in the hosts file.
 fn domain_of(short: &str, env: &Env) -> Option<String> {
-    let read = |path| fs::read_to_string(env.system_path(path)).unwrap_or_default();
+    let read = |path| crate::text::read_lossy(&env.system_path(path)).unwrap_or_default();
     let resolver = read("etc/resolv.conf");
     let hosts = read("etc/hosts");
     let from_resolver = resolver.lines().find_map(|line| {
@@ -271,6 +270,8 @@ async fn addresses(host: &str) -> Vec<IpAddr> {
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
+
     use super::*;
 
     fn names(texts: &[&str]) -> Vec<NodeName> {

@@ -74,7 +74,7 @@ pub(super) fn node_name(
     if *pod_host == PodHost::Ip {
         return Ok(NodeName::from_ip(basename, ip));
     }
-    let hosts = std::fs::read_to_string(env.system_path("etc/hosts")).unwrap_or_default();
+    let hosts = crate::text::read_lossy(&env.system_path("etc/hosts")).unwrap_or_default();
     let hostname = hostname(env);
     let facts = PodFacts {
         ip,

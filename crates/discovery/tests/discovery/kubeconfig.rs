@@ -149,9 +149,9 @@ async fn program_is_told_the_cluster_only_if_it_asks() {
     });
 
     for (more, asks, cluster) in [
-        (all, true, Some(whole)),
-        ("proxy-url: ''", true, Some(bare)),
-        (all, false, None),
+        (all, "True", Some(whole)),
+        ("proxy-url: ''", "true", Some(bare)),
+        (all, "no", None),
     ] {
         // It gives no credentials, so the server is never asked.
         let user = format!(

@@ -1,6 +1,5 @@
 //! The container that this program runs in.
 
-use std::fs;
 
 use toml::Table;
 
@@ -31,7 +30,7 @@ pub(super) fn address(
 /// The id of our own container. Docker and Podman mount `/etc/hostname` from a folder with this
 /// name.
 fn container(env: &Env) -> Option<String> {
-    let mounts = fs::read_to_string(env.system_path("proc/self/mountinfo")).ok()?;
+    let mounts = crate::text::read_lossy(&env.system_path("proc/self/mountinfo"))?;
     // The fifth field is where it is mounted, the fourth what (`man 5 proc_pid_mountinfo`).
     let mut mounts = mounts.lines().map(|line| line.split(' ').skip(3));
     let source = mounts.find_map(|mut fields| {
@@ -44,6 +43,8 @@ fn container(env: &Env) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
+
     use super::*;
 
     #[test]
