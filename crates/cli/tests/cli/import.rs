@@ -139,7 +139,7 @@ fn topologies_that_elixir_merges_are_switched_off_with_their_lines() {
     let merged =
         |prod: &str| import(format!("{base}if config_env() == :prod do\n{prod}\nend\n").as_bytes());
     assert_snapshot!(merged("config :libcluster, topologies: [web: [config: [query: \"prod.internal\"]]]"), @r#"
-    exit 0
+    exit 1
     stdout: # From runtime.exs. Check it with: trunkline config check FILE
     stdout: 
     stdout: [topologies.web]
@@ -147,10 +147,10 @@ fn topologies_that_elixir_merges_are_switched_off_with_their_lines() {
     stdout: query = "staging.internal"
     stdout: enabled = false
     stdout: # switched off: runtime.exs:3, runtime.exs:6 configure it, and Elixir merges them · write the merged options, and remove the key enabled
-    stderr: trunkline: warning: 1 of 1 topologies are switched off · stdout · read the comments in the result
+    stderr: trunkline: each topology is switched off, so the result forms no cluster · stdout · read the comments in the result
     "#);
     assert_snapshot!(merged("config :libcluster, topologies: [web: [strategy: Cluster.Strategy.Gossip]]"), @r#"
-    exit 0
+    exit 1
     stdout: # From runtime.exs. Check it with: trunkline config check FILE
     stdout: 
     stdout: [topologies.web]
@@ -163,7 +163,7 @@ fn topologies_that_elixir_merges_are_switched_off_with_their_lines() {
     stdout: strategy = "gossip"
     stdout: enabled = false
     stdout: # switched off: runtime.exs:3, runtime.exs:6 configure it, and Elixir merges them · write the merged options, and remove the key enabled
-    stderr: trunkline: warning: 2 of 2 topologies are switched off · stdout · read the comments in the result
+    stderr: trunkline: each topology is switched off, so the result forms no cluster · stdout · read the comments in the result
     "#);
     let queries = "config :shop, dns_cluster_query: \"staging.internal\"\nconfig :shop, :dns_cluster_query, query()\n";
     assert!(

@@ -4,7 +4,7 @@
 use std::fs;
 
 use crate::import::import;
-use crate::support::{seen, stdout, trunkline};
+use crate::support::{seen, stdout, texts, trunkline};
 
 /// The configuration for a file, after `config check` has accepted it.
 #[track_caller]
@@ -12,7 +12,11 @@ fn imported(elixir: &str) -> String {
     let dir = tempfile::tempdir().unwrap();
     fs::write(dir.path().join("runtime.exs"), elixir).unwrap();
     let run = |args: &str| stdout(trunkline(args).current_dir(dir.path()));
-    let toml = run("config import runtime.exs");
+    let mut import = trunkline("config import runtime.exs");
+    let output = import.current_dir(dir.path()).output().unwrap();
+    let (toml, error) = texts(&output);
+    assert!(!toml.is_empty(), "{error}");
+    assert_eq!(output.status.success(), !running(&toml).is_empty(), "{toml}");
     fs::write(dir.path().join("new.toml"), &toml).unwrap();
     run("config check new.toml");
     toml
@@ -460,17 +464,17 @@ fn slow_polls_raise_the_ttl() {
 }
 
 #[test]
-fn new_file_with_a_topology_that_is_off_is_warned_of() {
+fn new_file_whose_only_topology_is_off_is_written_and_fails() {
     let dir = tempfile::tempdir().unwrap();
     let elixir = "if local?(), do: [lan: [strategy: Cluster.Strategy.Gossip]]";
     fs::write(dir.path().join("runtime.exs"), elixir).unwrap();
     let said =
         seen(trunkline("config import runtime.exs --output new.toml").current_dir(dir.path()));
     assert!(
-        said.starts_with("exit 0\n")
-            && said.contains("1 of 1 topologies are switched off · new.toml"),
+        said.starts_with("exit 1\n") && said.contains("forms no cluster · new.toml"),
         "{said}"
     );
+    assert!(dir.path().join("new.toml").exists());
 }
 
 #[test]

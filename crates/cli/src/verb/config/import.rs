@@ -36,16 +36,17 @@ pub(crate) fn run(args: &Args, cx: &Context) -> Result<ExitCode, Failure> {
     }
 
     // `config check` accepts such a file, and stdout may go to a file that the user doesn't read.
-    if let (off @ 1.., all) = imported.off()
-        && !args.json.json
-    {
+    let (off, all) = imported.off();
+    let file = args.output.as_deref();
+    let file = file.unwrap_or_else(|| Path::new("stdout")).display();
+    let cure = "read the comments in the result";
+    if off > 0 && off == all {
+        let what = "each topology is switched off, so the result forms no cluster";
+        return Err(Failure::operation(what, file.to_string(), cure));
+    }
+    if off > 0 && !args.json.json {
         let what = format!("{off} of {all} topologies are switched off");
-        let file = args
-            .output
-            .as_deref()
-            .unwrap_or_else(|| Path::new("stdout"));
-        let cure = "read the comments in the result";
-        Failure::operation(what, file.display().to_string(), cure).warn();
+        Failure::operation(what, file.to_string(), cure).warn();
     }
     output::done()
 }
