@@ -64,14 +64,16 @@ impl Engine {
     }
 
     /// The alarm for living nodes that have been missing from `removal_misses` answers. It needs
-    /// more of them than `believable` allows, or the local node among them.
+    /// more of them than `believable` allows, or the local node among them. Nodes that a reload has
+    /// taken off the list don't count.
     pub(crate) fn shrunk(&self, topology: &Topology) -> Option<Alarm> {
         if !topology.doubted {
             return None;
         }
         let misses = self.config.removal_misses;
         let lives = |member: &&Member| {
-            member.presence.is_missed(misses) && self.links.contains_key(member.name())
+            let is_missed = member.presence.is_missed(misses) && !member.is_inherited;
+            is_missed && self.links.contains_key(member.name())
         };
         let peers = topology.members.values().filter(lives).count();
         let own = topology.own.is_missed(misses);

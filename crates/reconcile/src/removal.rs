@@ -171,7 +171,9 @@ impl Engine {
         };
         let removed = topology.members.remove(listed);
         let left = topology.left;
-        let authoritative = removed.is_some_and(|m| m.presence.any(Kind::Authoritative));
+        // A reload must end no link, so a node that only the old sources listed isn't asked to leave.
+        let authoritative =
+            removed.is_some_and(|m| m.presence.any(Kind::Authoritative) && !m.is_inherited);
 
         if !self.drop_listing(id, listed, &name) {
             self.settle(&name);

@@ -111,6 +111,14 @@ fn file(text: &str) -> String {
     format!("[node]\nname = '{}'\n{text}", name(1))
 }
 
+/// A list whose source answers only at its start, so that the age of its answer shows a restart.
+fn list_once(topology: &str, nodes: &[u8]) -> String {
+    let names = Vec::from_iter(nodes.iter().map(|n| name(*n)));
+    format!(
+        "[topologies.{topology}]\nstrategy = 'exec'\ncommand = ['/bin/echo', '{names:?}']\npolling_interval = '1h'\n"
+    )
+}
+
 fn list(topology: &str, nodes: &[u8]) -> String {
     let hosts: Vec<_> = nodes.iter().map(|n| format!("'{}'", name(*n))).collect();
     format!(
@@ -143,7 +151,7 @@ fn ten_reloads_change_no_link() -> Result<()> {
         // The recorder answers only after it has subscribed.
         seen(node)?;
     }
-    let still = list("still", &[1, 2]);
+    let still = list_once("still", &[1, 2]);
     let mut agent = Agent::start(&epmd, &format!("{still}{}", list("web", &[1, 3])))?;
     until_sees(n1, &[2, 3]);
     // Each recorder learns of a link some time after `n1` lists it.
@@ -220,7 +228,7 @@ fn ten_reloads_change_no_link() -> Result<()> {
 fn a_broken_file_is_reported_and_the_old_one_stays() -> Result<()> {
     let epmd = Epmd::start()?;
     let (n1, n2) = (node(&epmd, 1)?, node(&epmd, 2)?);
-    let mut agent = Agent::start(&epmd, &list("web", &[1, 2]))?;
+    let mut agent = Agent::start(&epmd, &list_once("web", &[1, 2]))?;
     until_sees(&n1, &[2]);
     let age = agent.until_answered("web");
     for (text, mistake) in [
@@ -251,6 +259,23 @@ fn a_broken_file_is_reported_and_the_old_one_stays() -> Result<()> {
     let _n2 = node(&epmd, 2)?;
     until_sees(&n1, &[2]);
     assert!(agent.answered_ms("web")? > age);
+    Ok(())
+}
+
+#[test]
+fn dead_node_that_is_deleted_from_a_fixed_list_is_forgotten() -> Result<()> {
+    let epmd = Epmd::start()?;
+    let (n1, _n2, _n3) = (node(&epmd, 1)?, node(&epmd, 2)?, node(&epmd, 3)?);
+    let engine = "[engine]\nremoval_grace = '1s'\nremoval_misses = 2\n";
+    let mut agent = Agent::start(&epmd, &format!("{engine}{}", list("web", &[1, 2, 3, 4])))?;
+    until_sees(&n1, &[2, 3]);
+
+    agent.reload(&format!("{engine}{}", list("web", &[1, 2])))?;
+    wait::until("the end of the dead node's entry", PATIENCE, || {
+        let peers = agent.status().ok()?["topologies"][0]["peers"].to_string();
+        (!wait::seen(peers).contains(&name(4))).then_some(())
+    });
+    until_sees(&n1, &[2, 3]);
     Ok(())
 }
 

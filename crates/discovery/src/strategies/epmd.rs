@@ -1,6 +1,8 @@
 //! `epmd`: a fixed list of node names. libcluster's `Cluster.Strategy.Epmd` connects once, while
 //! here the engine keeps trying.
 
+use std::time::Duration;
+
 use futures_util::future::BoxFuture;
 use serde::Deserialize;
 use toml::Table;
@@ -29,6 +31,9 @@ pub(super) const STRATEGY: Strategy = Strategy {
     suspicious: forms,
     unconfigured: None,
 };
+
+/// The engine forgets a node only after several answers without it. Three fit into its default grace.
+const REPEAT: Duration = Duration::from_secs(10);
 
 const HOSTS: &str = "a list of node names, [\"app@10.0.0.5\", …], or { env = \"NAME\" }";
 
@@ -167,6 +172,7 @@ impl Source for Hosts {
                 let answer = self.answer(me.as_ref().map(NodeName::canonical).as_ref());
                 cx.report(Ok(answer)).await;
                 tokio::select! {
+                    () = tokio::time::sleep(REPEAT) => {}
                     () = cx.poked() => {}
                     () = cx.me_changed_from(me.as_ref()) => {}
                 }

@@ -223,6 +223,22 @@ async fn the_next_source_counts_while_the_first_fails() {
     while nodes(&running.next().await) != ["app@10.0.0.5", "app@10.0.0.6"] {}
 }
 
+/// The engine counts the answers that lack a node.
+#[tokio::test(start_paused = true)]
+async fn fixed_list_answers_again_also_as_one_of_several_sources() {
+    let fixed = "strategy = 'epmd'\nhosts = ['app@10.0.0.7']\n";
+    for options in [
+        fixed.to_owned(),
+        format!("[[sources]]\n{fixed}[[sources]]\n{fixed}"),
+    ] {
+        let mut running = start(&options, ME);
+        let first = nodes(&running.next().await);
+        for _ in 0..3 {
+            assert_eq!(nodes(&running.next().await), first);
+        }
+    }
+}
+
 #[test]
 fn a_mistake_in_one_of_several_sources_names_it() {
     for (source, expected) in [

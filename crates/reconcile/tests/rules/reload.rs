@@ -175,6 +175,21 @@ fn members_that_the_new_source_lacks_are_removed_as_usual() {
 }
 
 #[test]
+fn running_nodes_that_a_reload_takes_off_the_list_keep_their_links_without_an_alarm() {
+    for listed in [4, 2] {
+        let mut world = World::fleet(5);
+        world.run(20);
+        change(&mut world, "api");
+        world.answers.clear();
+        world.list("api", 1..=listed);
+        world.run(600);
+        assert_eq!(world.links.len(), 4);
+        assert_eq!(world.wanted(|it| matches!(it, Action::FindAgents { .. })), 0);
+        assert_eq!(world.count(|it| matches!(it, Event::Alarm { .. })), 0);
+    }
+}
+
+#[test]
 fn a_peer_that_was_missing_already_stays_missing() {
     let mut world = World::fleet(5);
     world.run(20);
