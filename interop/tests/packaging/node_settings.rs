@@ -188,6 +188,20 @@ fn node_on_the_private_address_is_found_although_its_name_leads_to_loopback() ->
 }
 
 #[test]
+fn firewall_without_an_exception_for_loopback_costs_only_a_warning() -> Result<()> {
+    let site = Site::new()?;
+    let nodes = site.clusters(|_, host| {
+        host.firewall(&["tcp dport != { 4369, 9370 } tcp flags & (syn | ack) == syn drop"])?;
+        nest(host, "-kernel inet_dist_listen_min 9370 inet_dist_listen_max 9370")?;
+        Ok(start(host))
+    })?;
+    for node in &nodes {
+        line(node, "the agent uses the node's own port");
+    }
+    Ok(())
+}
+
+#[test]
 fn cookie_beyond_ascii_is_followed_with_a_utf_8_locale() -> Result<()> {
     let site = Site::new()?;
     let nodes = site.clusters(|_, host| {
