@@ -62,6 +62,14 @@ fn relx_release_becomes_a_cluster_and_obeys_other_shells() -> Result<()> {
     assert_eq!(name.out, "'my_app@10.20.0.2'\n");
     has_no_warning(&nodes[0]);
 
+    // Only the user's own file has the cookie.
+    for pid in first.pids() {
+        let arguments = fs::read(format!("/proc/{pid}/cmdline")).unwrap_or_default();
+        assert!(!String::from_utf8_lossy(&arguments).contains(&site.cookie));
+    }
+    let mode = "grep -rlF \"$(head -1 ~/.erlang.cookie)\" my_app ~/.erlang.cookie | xargs stat -c %a";
+    assert_eq!(site.sh(first, mode)?.out, "600\n");
+
     let stop = site.block("my_app stop")?;
     site.sh(first, &stop)?;
     assert!(nodes[0].wait(PATIENCE).success(), "{}", nodes[0].output());

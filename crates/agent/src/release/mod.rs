@@ -274,6 +274,19 @@ impl Launch<'_> {
         names.any(|name| !name.contains("RELEASE_NODE"))
     }
 
+    /// Whether the node takes its cookie from the user's file, although it is started by a script: a
+    /// Gleam shipment or a relx release without `-setcookie`.
+    pub fn script_reads_user_cookie(self, env: &Env) -> bool {
+        if let Some(shipment) = gleam::Shipment::of(self) {
+            return !shipment.sets_cookie;
+        }
+        // Another file with flags may have the cookie.
+        let has_none = |flags: ErlFlags| flags.each(&["-setcookie", "-args_file"]).is_empty();
+        self.release.is_some_and(Release::is_relx)
+            && env.get("VMARGS_PATH").is_none()
+            && has_none(self.flags(env))
+    }
+
     /// Whether the program is `iex`, `erl` or the like.
     pub fn is_tool(self) -> bool {
         is_tool(self.path)

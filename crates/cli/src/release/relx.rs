@@ -14,8 +14,8 @@ pub(crate) fn warn_of_unused_cookie(cookie: &FoundCookie, env: &Env) {
     let place = &cookie.source;
     if place.is_set_by_node() && given.is_some_and(|given| is_other(given.as_encoded_bytes())) {
         tracing::warn!(
-            "the release has a cookie of its own and ignores RELEASE_COOKIE · {place} · write \
-             -setcookie ${{RELEASE_COOKIE}} into config/vm.args.src"
+            "the release has a cookie of its own and ignores RELEASE_COOKIE · {place} · remove \
+             -setcookie there"
         );
     }
 }

@@ -58,9 +58,28 @@ fn generated_vm_args_of_relx_gets_warnings_with_the_fix() {
     let host = Host::new();
     let app = relx(&host, "-sname my_app\n-setcookie my_app_cookie\n");
     let seen = host.seen(&mut host.exec("", &[&app, "foreground"]));
-    for fix in ["-name ${RELEASE_NODE}", "-setcookie ${RELEASE_COOKIE}"] {
-        let fix = format!("write {fix} into config/vm.args.src");
-        assert!(seen.contains(&fix), "{seen}");
+    for fix in [
+        "write -name ${RELEASE_NODE} into config/vm.args.src",
+        "remove -setcookie there",
+    ] {
+        assert!(seen.contains(fix), "{seen}");
+    }
+}
+
+#[test]
+fn relx_gets_the_cookie_file_only_without_setcookie() {
+    let name = "-name ${RELEASE_NODE}\n";
+    for (vm_args, gets_file) in [
+        (name, true),
+        (TEMPLATE, false),
+        (&format!("{name}-args_file /etc/more.args\n"), false),
+    ] {
+        let host = Host::new();
+        let mut command = host.exec("", &[&relx(&host, vm_args), "foreground"]);
+        let seen = host.seen(command.env("HOME", host.dir.path()));
+        assert_eq!(seen, "exit 0\nstdout: foreground <> <>\n");
+        let text = fs::read_to_string(host.path(".erlang.cookie")).ok();
+        assert_eq!(text.as_deref().map(str::trim_end), gets_file.then_some(SECRET));
     }
 }
 
