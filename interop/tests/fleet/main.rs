@@ -31,6 +31,7 @@ mod lab;
 mod leaves;
 mod lost_names;
 mod mnesia;
+mod mnesia_guide;
 mod new_cookie;
 mod one_cause;
 mod other_vpc;

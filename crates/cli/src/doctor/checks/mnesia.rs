@@ -9,13 +9,14 @@ use trunkline_agent::health::mnesia::{Apart, Database, Side, apart, describe, re
 use trunkline_node::RpcError;
 use trunkline_proto::NodeName;
 
+use super::mnesia_members;
 use crate::console::output::{LISTED, list};
 use crate::doctor::cluster::{Cluster, SECOND_LOOK};
 use crate::doctor::each_member::ask_each;
 use crate::doctor::examination::Examination;
 use crate::doctor::finding::{Check, Finding};
 
-const MNESIA: Check = Check("mnesia");
+pub(super) const MNESIA: Check = Check("mnesia");
 
 type Databases = BTreeMap<NodeName, Result<Option<Database>, RpcError>>;
 
@@ -26,7 +27,7 @@ pub(super) async fn check(exam: &Examination) -> Vec<Finding> {
     let first = look().await;
     let before = pairs(cluster, &first);
     if before.is_empty() {
-        return without_partition(cluster, &first);
+        return without_partition(exam, &first).await;
     }
     tokio::time::sleep(SECOND_LOOK).await;
     let mut second = look().await;
@@ -41,7 +42,7 @@ pub(super) async fn check(exam: &Examination) -> Vec<Finding> {
     let mut lasting = pairs(cluster, &second);
     lasting.retain(|pair| before.contains(&names(pair)));
     let Some((text, cure, named)) = describe(&lasting) else {
-        return without_partition(cluster, &second);
+        return without_partition(exam, &second).await;
     };
     let may_be_starting = lasting.iter().all(|(why, _)| *why == Apart::NotJoined);
     let finding = MNESIA.fail(MNESIA_PARTITIONED, text, cure).naming(named);
@@ -69,7 +70,8 @@ fn is_connected(cluster: &Cluster, a: &NodeName, b: &NodeName) -> bool {
 }
 
 /// Names the members that don't run with the others: they may be stopped, silent or cut off.
-fn without_partition(cluster: &Cluster, databases: &Databases) -> Vec<Finding> {
+async fn without_partition(exam: &Examination, databases: &Databases) -> Vec<Finding> {
+    let cluster = &exam.cluster;
     let nodes: Vec<_> = running(databases).map(|(node, _)| node).collect();
     if nodes.is_empty() {
         return Vec::new();
@@ -85,6 +87,9 @@ fn without_partition(cluster: &Cluster, databases: &Databases) -> Vec<Finding> {
     }
 
     let separate = separate(databases);
+    if let Some(found) = mnesia_members::check(exam, running(databases)).await {
+        return separate.into_iter().chain([found]).collect();
+    }
     let text = match missing.is_empty() {
         true if separate.is_some() => return Vec::from_iter(separate),
         true => format!("runs on {}, with all of its db_nodes", list(nodes)),

@@ -19,6 +19,7 @@ mod mailboxes;
 mod member_cookies;
 mod members;
 mod mnesia;
+mod mnesia_members;
 mod name;
 mod other_host;
 mod overload;
