@@ -32,6 +32,7 @@
     def log(%{msg: {:string, text}}, _config), do: note("log #{text}")
     def log(_report, _config), do: :ok
 
+    defp code, do: if(node() == :"app@127.0.0.1", do: "not_registered", else: "other_image")
     defp note(event), do: File.write!(:persistent_term.get(:events), "#{node()} #{event}\n", [:append])
 
     # In place of the agent. It counts the requests for its status.
@@ -42,7 +43,7 @@
     def handle_call(:polls, _from, {_, polls} = state), do: {:reply, polls, state}
 
     def handle_call({:status, _}, _from, {sees?, polls}) do
-      peers = if sees?, do: [%{node: "#{node()}", reason: %{code: "other_image"}}], else: []
+      peers = if sees?, do: [%{node: "#{node()}", reason: %{code: code()}}], else: []
       {:reply, {:ok, %{topologies: [%{peers: peers}]}}, {sees?, polls + 1}}
     end
   end
@@ -67,7 +68,7 @@ defmodule Trunkline.ImagesTest do
     start_epmd()
   end
 
-  test "a singleton stays with the old image until that stops, also in a rollback, and the log names learn" do
+  test "a singleton stays with the old image until that stops, also in a rollback, and the log says so" do
     old = image("app-2")
     run(old, :job)
     until(fn -> events() == ["app-2 start job"] end)
@@ -75,7 +76,7 @@ defmodule Trunkline.ImagesTest do
     new = image("app-3")
     run(new, :job)
     until_waiting("app-3")
-    assert log() =~ ~s(calls from this node fail · :job, with app-2 · node_basename: "learn" joins all images)
+    assert log() =~ ~s(calls from this node fail · :job, with app-2 · finish the deploy;)
     stop(old)
     until(fn -> "app-3 start job" in events() end)
 
@@ -100,7 +101,7 @@ defmodule Trunkline.ImagesTest do
     for node <- waiting, do: call(node, :sys, :suspend, [Images])
     stop(old)
     until(fn -> marks() == [] end)
-    for node <- waiting, do: call(node, Images, :keep_apart, [true])
+    for node <- waiting, do: call(node, Images, :keep_apart, [:always])
     for node <- waiting, do: :peer.cast(node, :sys, :resume, [Images])
 
     until(fn -> length(events()) > 2 end)
@@ -132,14 +133,30 @@ defmodule Trunkline.ImagesTest do
   end
 
   test "there is no mark and no poll until the agent keeps images apart" do
-    node = image("app-1", apart?: false)
+    node = image("app-1", apart: :never)
     run(node, :job)
     until(fn -> events() != [] end)
     assert {marks(), polls(node), call(node, :sys, :get_state, [Images]).timer} == {[], 0, nil}
 
     # As for a singleton above the child.
-    call(node, Images, :keep_apart, [true])
+    call(node, Images, :keep_apart, [:always])
     until(fn -> marks() != [] end)
+  end
+
+  test "a name without the image waits for the old image, and has a mark only beside another name" do
+    old = image("app-1")
+    run(old, :job)
+    until(fn -> events() != [] end)
+
+    new = image("app", apart: :beside_other_names)
+    run(new, :job)
+    until_waiting("app")
+    stop(old)
+    until(fn -> "app start job" in events() and marks() == [name(:job, "app")] end)
+
+    call(new, GenServer, :call, [Trunkline.Agent, {:sees, false}])
+    until(fn -> marks() == [] end)
+    assert events() == ["app-1 start job", "app-1 stop job", "app start job"]
   end
 
   test "the mark has its released form" do
@@ -186,7 +203,7 @@ defmodule Trunkline.ImagesTest do
     call(node, :code, :load_binary, [Machine, [], @machine])
     call(node, Machine, :boot, [:"#{name}@127.0.0.1", Process.get(:file)])
     call(node, GenServer, :call, [Trunkline.Agent, {:sees, Keyword.get(options, :sees?, true)}])
-    call(node, Images, :keep_apart, [Keyword.get(options, :apart?, true)])
+    call(node, Images, :keep_apart, [Keyword.get(options, :apart, :always)])
     node
   end
 
@@ -202,7 +219,7 @@ defmodule Trunkline.ImagesTest do
 
   # Has the node poll, and returns when it has acted on the result.
   defp until_polled(node) do
-    call(node, Images, :keep_apart, [true])
+    call(node, Images, :keep_apart, [:always])
     call(node, :sys, :get_state, [Images, :infinity])
   end
 

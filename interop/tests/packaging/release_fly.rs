@@ -175,7 +175,7 @@ impl Site {
 
         Ok(Machine {
             n,
-            node: self.fly.machine(n).node(),
+            node: format!("hello@{}", app.host.fly6()),
             process: app.start(server),
             app,
             variables,

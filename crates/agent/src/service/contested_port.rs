@@ -22,7 +22,7 @@ pub(super) async fn report(status: &LiveStatus, page: u16) {
     status.contested_port.get_or_init(|| page);
 
     let epmd = (Ipv4Addr::LOCALHOST, status.epmd_port).into();
-    let nodes = client::names(epmd, EPMD_LIMIT).await.unwrap_or_default();
+    let nodes = client::nodes(epmd, EPMD_LIMIT).await.unwrap_or_default();
     let other = nodes
         .iter()
         .find(|it| it.port != own && PINNED.contains(&it.port));

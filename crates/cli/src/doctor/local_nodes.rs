@@ -19,7 +19,7 @@ pub(super) async fn find(
     epmd_port: u16,
     limit: Duration,
 ) -> (Vec<NodeName>, Vec<(String, Reason)>) {
-    let entries = client::names((Ipv4Addr::LOCALHOST, epmd_port).into(), limit)
+    let entries = client::nodes((Ipv4Addr::LOCALHOST, epmd_port).into(), limit)
         .await
         .unwrap_or_default();
     let greetings = join_all(entries.iter().map(|entry| greeting(PROBE, entry, limit))).await;

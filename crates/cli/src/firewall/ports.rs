@@ -102,7 +102,7 @@ pub(super) async fn find(
     }
 
     let epmd = identity::epmd_port(env)?;
-    let registered = client::names((Ipv4Addr::LOCALHOST, epmd).into(), EPMD_TIMEOUT).await;
+    let registered = client::nodes((Ipv4Addr::LOCALHOST, epmd).into(), EPMD_TIMEOUT).await;
     let registered = match registered {
         Ok(entries) => entries,
         Err(client::QueryError::Refused) => Vec::new(),

@@ -8,7 +8,7 @@ use trunkline_agent::caller::short_host_name;
 use trunkline_agent::name;
 use trunkline_agent::registered::greeting;
 use trunkline_agent::socket::{Folders, LocalAgent};
-use trunkline_node::epmd::client::{QueryError, names};
+use trunkline_node::epmd::client::{QueryError, nodes};
 use trunkline_proto::epmd::NameEntry;
 use trunkline_proto::{Basename, NodeName};
 
@@ -92,7 +92,7 @@ async fn registered(
     epmd_port: u16,
     timeout: Duration,
 ) -> Result<Option<NameEntry>, String> {
-    let entries = match names((Ipv4Addr::LOCALHOST, epmd_port).into(), timeout).await {
+    let entries = match nodes((Ipv4Addr::LOCALHOST, epmd_port).into(), timeout).await {
         Ok(entries) => entries,
         Err(QueryError::Refused) => Vec::new(),
         Err(_) => return Ok(None),

@@ -41,9 +41,9 @@ fn words_are_counted_outside_code_blocks_and_generated_tables() {
 }
 
 /// `interop/tests/packaging/release_move.rs` deploys the guide's lines, and `release_fly.rs` the
-/// README's. Under plain DNS, `learn` can merge two applications.
+/// README's. `learn` can merge two applications, and leaves dead members in Mnesia.
 #[test]
-fn readmes_show_the_three_lines_of_the_guide_and_learn_only_for_fly() {
+fn readmes_show_the_three_lines_of_the_guide_and_one_name_for_fly() {
     let diff = |name| {
         let text = page(name);
         let (_, rest) = text.split_once("```diff\n").unwrap();
@@ -52,9 +52,10 @@ fn readmes_show_the_three_lines_of_the_guide_and_learn_only_for_fly() {
     let guide = diff("docs/guides/moving-from-dns_cluster.md");
     assert_eq!(guide.lines().filter(|it| it.starts_with('+')).count(), 3);
     assert!(!guide.contains("learn"));
-    let on_fly = ":ignore,\n+ node_basename: \"learn\"},\n {";
-    assert_eq!(diff("README.md"), guide.replace(":ignore},\n {", on_fly));
-    assert!(page("docs/guides/fly.md").contains(on_fly.trim_end_matches([' ', '{'])));
+    let on_fly = diff("README.md");
+    let (_, name) = on_fly.strip_prefix(&guide).unwrap().split_once("\n+").unwrap();
+    assert_eq!(name, "export RELEASE_NODE=\"${FLY_APP_NAME}@${FLY_PRIVATE_IP}\"\n");
+    assert!(page("docs/guides/fly.md").contains(name));
     assert_eq!(diff("elixir/README.md"), guide);
 }
 

@@ -39,12 +39,22 @@ pub async fn port_please(
     }
 }
 
-/// The registered nodes, newest first.
+/// The registered names, newest first.
 ///
 /// # Errors
 /// Why there is no answer.
 pub async fn names(addr: SocketAddr, limit: Duration) -> Result<Vec<NameEntry>, QueryError> {
     Ok(NamesResponse::decode(&whole_answer(addr, &Request::Names, limit).await?)?.names)
+}
+
+/// The same without the marks of the Elixir package's singletons, which are no nodes.
+///
+/// # Errors
+/// Why there is no answer.
+pub async fn nodes(addr: SocketAddr, limit: Duration) -> Result<Vec<NameEntry>, QueryError> {
+    let mut entries = names(addr, limit).await?;
+    entries.retain(|entry| !entry.alive.starts_with("trunkline-singletons-"));
+    Ok(entries)
 }
 
 /// Asks the mapper to exit. Returns whether it does: it refuses while nodes are registered.

@@ -155,7 +155,7 @@ impl Route {
 /// Looks for the node in the list of all registered ones: it may have registered after the first
 /// request, as nodes do that start together. Otherwise the reason shows the list.
 async fn find_in_names(addr: SocketAddr, alive: &str) -> Result<u16, Reason> {
-    let names = client::names(addr, DETAIL_LIMIT).await.unwrap_or_default();
+    let names = client::nodes(addr, DETAIL_LIMIT).await.unwrap_or_default();
     if let Some(entry) = names.iter().find(|entry| entry.alive == alive) {
         return Ok(entry.port);
     }

@@ -41,15 +41,20 @@ defmodule Trunkline.Singleton.Mark do
   @spec shown?(:gen_tcp.socket() | nil) :: boolean()
   def shown?(socket), do: socket != nil and :gen_tcp.recv(socket, 0, 0) == {:error, :timeout}
 
-  @doc "The marks at these addresses, as `{host, image, bits}`. A silent host has none."
-  @spec read([String.t()]) :: [{String.t(), String.t(), integer()}]
+  @doc "Those of these addresses that have any name, and their marks as `{host, image, bits}`. A silent host has none."
+  @spec read([String.t()]) :: {[String.t()], [{String.t(), String.t(), integer()}]}
   def read(hosts) do
     options = [timeout: @limit, on_timeout: :kill_task, max_concurrency: length(hosts) + 1]
+    answers = Task.async_stream(hosts, &{&1, names(&1)}, options)
+    named = for {:ok, {host, {:ok, [_ | _] = names}}} <- answers, do: {host, names}
 
-    for {:ok, {host, {:ok, names}}} <- Task.async_stream(hosts, &{&1, names(&1)}, options),
-        {~c"trunkline-singletons-" ++ mark, _port} <- names,
-        {bits, "-" <> image} <- [Integer.parse(to_string(mark), 36)],
-        do: {host, image, bits}
+    marks =
+      for {host, names} <- named,
+          {~c"trunkline-singletons-" ++ mark, _port} <- names,
+          {bits, "-" <> image} <- [Integer.parse(to_string(mark), 36)],
+          do: {host, image, bits}
+
+    {Enum.map(named, &elem(&1, 0)), marks}
   end
 
   # ALIVE2_REQ of a hidden node, and ALIVE2_X_RESP.

@@ -42,7 +42,7 @@ pub(crate) async fn check(peer: &Peer, addresses: &[IpAddr]) -> Vec<Finding> {
 
     let ask = async |ip| {
         let epmd = SocketAddr::new(ip, peer.epmd_port);
-        client::names(epmd, peer.timeout)
+        client::nodes(epmd, peer.timeout)
             .await
             .map(|entries| (epmd, entries))
             .map_err(|why| (epmd, why))

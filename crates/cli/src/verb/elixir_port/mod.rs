@@ -27,9 +27,9 @@ use trunkline_agent::socket::{Folders, LocalAgent};
 use trunkline_agent::status::AgentStatus;
 use trunkline_agent::{Agent, AgentConfig, Identity, IfMissing};
 use trunkline_cluster::ClusterEvent;
-use trunkline_discovery::platform::{StrategyChoice, default_strategy};
+use trunkline_discovery::platform::{Env, StrategyChoice, default_strategy};
 use trunkline_discovery::strategies::Names;
-use trunkline_proto::{NameForm, Reason};
+use trunkline_proto::{NameForm, NodeName, Reason};
 use trunkline_reconcile::Event;
 use trunkline_reconcile::other_image::is_on_fly;
 
@@ -71,7 +71,7 @@ pub(crate) struct Args {
 #[serde(rename_all = "snake_case")]
 enum Message {
     /// Whether a Fly Machine with another image would be a cluster of its own.
-    KeepsImagesApart(bool),
+    KeepsImagesApart(Apart),
     /// The configuration is accepted.
     Started,
     /// Another agent serves the node, and this one ends.
@@ -95,6 +95,30 @@ enum Message {
         reason: &'static str,
         message: String,
     },
+}
+
+/// When the package shows its singletons in EPMD, for machines with another image.
+#[derive(Serialize)]
+#[serde(rename_all = "snake_case")]
+enum Apart {
+    Never,
+    /// The node's name has its image, so each deploy makes another cluster.
+    Always,
+    /// Only a deploy that changes the names does.
+    BesideOtherNames,
+}
+
+impl Apart {
+    fn of(node: &NodeName, config: &AgentConfig, env: &Env) -> Self {
+        if !node.ip().is_some_and(is_on_fly) || config.names(env).iter().all(Names::learns) {
+            return Self::Never;
+        }
+        // A name may also have a git hash or the like. The app's own name has nothing that changes.
+        match env.text("FLY_APP_NAME") == Some(node.alive()) || !node.alive().contains('-') {
+            true => Self::BesideOtherNames,
+            false => Self::Always,
+        }
+    }
 }
 
 pub(crate) fn run(args: &Args, cx: &Context) -> Result<ExitCode, Failure> {
@@ -185,10 +209,9 @@ async fn start(
     let cookie = cookies::find(Asker::Run, &cx.env, None, cx).await?;
     let cookie = cookie.ok_or_else(cookies::none)?;
 
-    let is_apart = identity.node.ip().is_some_and(is_on_fly)
-        && !config.names(&cx.env).iter().all(Names::learns);
+    let apart = Apart::of(&identity.node, &config, &cx.env);
     let started = Agent::start(config, identity, cookie, &cx.env, IfMissing::Warn).await?;
-    stderr::write_answer(Message::KeepsImagesApart(is_apart).line());
+    stderr::write_answer(Message::KeepsImagesApart(apart).line());
     Ok(started)
 }
 
