@@ -106,7 +106,6 @@ const CLUSTER: Layers = Layers {
         "phrases",
         "lock",
         "remote/cookie_forms",
-        "remote/own_name",
         "remote/hidden_nodes",
         "remote/duplicates",
         "remote/link",

@@ -107,7 +107,9 @@ mod tests {
     #[test]
     fn booleans_are_those_of_kubectl() {
         let text = "on: [True, YES, on, y, False, No, OFF, n, NULL, 'True', tRue]";
-        let words = json!([true, true, true, true, false, false, false, false, null, "True", "tRue"]);
+        let words = json!([
+            true, true, true, true, false, false, false, false, null, "True", "tRue"
+        ]);
         assert_eq!(read(text), Ok(json!({"on": words})));
     }
 

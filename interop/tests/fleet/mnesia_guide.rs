@@ -14,8 +14,12 @@ const WRITE: &str = "inspect(:mnesia.transaction(fn -> :mnesia.write({:sessions,
 fn nodes_that_start_together_share_a_table_and_doctor_names_the_members_that_go() -> Result<()> {
     let guide = workspace::root().join("docs/guides/mnesia-and-certificates.md");
     let guide = fs::read_to_string(guide)?;
-    let mut blocks = guide.split("```").filter_map(|it| it.strip_prefix("elixir"));
-    let child = blocks.find(|it| it.contains(":trans")).context("the child")?;
+    let mut blocks = guide
+        .split("```")
+        .filter_map(|it| it.strip_prefix("elixir"));
+    let child = blocks
+        .find(|it| it.contains(":trans"))
+        .context("the child")?;
 
     let mut fleet = Fleet::new(3)?;
     fleet.variables = vec![("STORE", child.to_owned().leak())];

@@ -192,7 +192,10 @@ fn firewall_without_an_exception_for_loopback_costs_only_a_warning() -> Result<(
     let site = Site::new()?;
     let nodes = site.clusters(|_, host| {
         host.firewall(&["tcp dport != { 4369, 9370 } tcp flags & (syn | ack) == syn drop"])?;
-        nest(host, "-kernel inet_dist_listen_min 9370 inet_dist_listen_max 9370")?;
+        nest(
+            host,
+            "-kernel inet_dist_listen_min 9370 inet_dist_listen_max 9370",
+        )?;
         Ok(start(host))
     })?;
     for node in &nodes {

@@ -67,7 +67,8 @@ fn relx_release_becomes_a_cluster_and_obeys_other_shells() -> Result<()> {
         let arguments = fs::read(format!("/proc/{pid}/cmdline")).unwrap_or_default();
         assert!(!String::from_utf8_lossy(&arguments).contains(&site.cookie));
     }
-    let mode = "grep -rlF \"$(head -1 ~/.erlang.cookie)\" my_app ~/.erlang.cookie | xargs stat -c %a";
+    let mode =
+        "grep -rlF \"$(head -1 ~/.erlang.cookie)\" my_app ~/.erlang.cookie | xargs stat -c %a";
     assert_eq!(site.sh(first, mode)?.out, "600\n");
 
     let stop = site.block("my_app stop")?;

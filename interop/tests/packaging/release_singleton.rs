@@ -108,7 +108,10 @@ fn rolling_deploys(otp: Release) -> Result<()> {
     let node = format!("hello@{}", new.app.host.private());
     let found = format!("{node}: the singleton Hello.Counter failed to start: ");
     let said = new.until_doctor(1, &found);
-    assert!(said.contains("RuntimeError in Hello.Counter.init"), "{said}");
+    assert!(
+        said.contains("RuntimeError in Hello.Counter.init"),
+        "{said}"
+    );
     assert!(!said.contains("no database"), "{said}");
     new.until_printed("(RuntimeError) no database");
     assert!(said.contains(r#""code":"singleton_fails""#), "{said}");

@@ -52,7 +52,7 @@ fn alarm(allowed: &Term, peers: &[NodeName]) -> Option<ActiveAlarm> {
     Some(ActiveAlarm {
         text: format!(
             "net_kernel:allow/1 refuses the probes of the peers' agents, so their joins are untested and OTP logs \
-             each refusal; the first is that of {peer}"
+             each refusal; the first is rem-trunkline-probe-{peer}"
         ),
         cure: "add the host part of each node's name to that list; this admits every name with such a host"
             .to_owned(),
@@ -60,12 +60,10 @@ fn alarm(allowed: &Term, peers: &[NodeName]) -> Option<ActiveAlarm> {
     })
 }
 
-/// As in OTP's `dist_util:is_allowed/2`, an entry is `NAME@HOST`, `NAME@` or `HOST`. A probe whose
-/// name is refused comes again without `rem-`.
+/// As in OTP's `dist_util:is_allowed/2`, an entry is `NAME@HOST`, `NAME@` or `HOST`.
 fn admits_probes(entry: &str, peer: &NodeName) -> bool {
     let (name, host) = entry.split_once('@').unwrap_or(("", entry));
-    let probed = name.strip_prefix("rem-").unwrap_or(name);
-    let is_probe = probed.strip_prefix("trunkline-probe-") == Some(peer.alive());
+    let is_probe = name.strip_prefix("rem-trunkline-probe-") == Some(peer.alive());
     (is_probe || name.is_empty()) && host == peer.host() || is_probe && host.is_empty()
 }
 
@@ -82,14 +80,18 @@ mod tests {
     #[test]
     fn only_a_list_without_a_peers_probe_raises_the_alarm() {
         assert!(!is_raised(&[]));
-        for other in ["10.0.0.1", "app@", "rem-trunkline-probe-app@10.0.0.1"] {
+        for other in [
+            "10.0.0.1",
+            "app@",
+            "rem-trunkline-probe-app@10.0.0.1",
+            "trunkline-probe-app@10.0.0.2",
+        ] {
             assert!(is_raised(&["app@10.0.0.2", other]), "{other}");
         }
         for probe in [
             "10.0.0.2",
             "rem-trunkline-probe-app@",
             "rem-trunkline-probe-app@10.0.0.2",
-            "trunkline-probe-app@10.0.0.2",
         ] {
             assert!(!is_raised(&["app@10.0.0.2", probe]), "{probe}");
         }

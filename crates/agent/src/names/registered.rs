@@ -3,10 +3,9 @@
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::time::Duration;
 
-use trunkline_cluster::own_name::probe;
 use trunkline_node::Target;
 use trunkline_node::epmd::client::{QueryError, names, port_please};
-use trunkline_node::probe::{Depth, Greeting, ProbeConfig};
+use trunkline_node::probe::{Depth, Greeting, ProbeConfig, probe};
 use trunkline_proto::epmd::{NameEntry, NodeType};
 use trunkline_proto::{Basename, Flags, NameError, NodeName, Reason};
 

@@ -256,9 +256,9 @@ impl From<&Reason> for ReasonStatus {
 
 impl ReasonStatus {
     /// Why the agent isn't attached to its node. The agent's cookie is from `cookie_source`.
-    pub(crate) fn of_local_node(reason: &Reason, cookie_source: &CookieSource) -> Self {
+    pub(crate) fn of_local_node(node: &str, reason: &Reason, cookie_source: &CookieSource) -> Self {
         let mut shown = Self::from(reason);
-        trunkline_cluster::own_name::cure_for_local_node(reason).clone_into(&mut shown.cure);
+        shown.cure = trunkline_cluster::cure_for_agent(node, reason);
         if *reason == Reason::CookieMismatch {
             "the node refuses the agent's cookie".clone_into(&mut shown.text);
             shown.cure = format!("put the node's cookie into {cookie_source}");

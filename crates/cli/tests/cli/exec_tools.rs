@@ -79,7 +79,10 @@ fn relx_gets_the_cookie_file_only_without_setcookie() {
         let seen = host.seen(command.env("HOME", host.dir.path()));
         assert_eq!(seen, "exit 0\nstdout: foreground <> <>\n");
         let text = fs::read_to_string(host.path(".erlang.cookie")).ok();
-        assert_eq!(text.as_deref().map(str::trim_end), gets_file.then_some(SECRET));
+        assert_eq!(
+            text.as_deref().map(str::trim_end),
+            gets_file.then_some(SECRET)
+        );
     }
 }
 

@@ -53,8 +53,15 @@ fn readmes_show_the_three_lines_of_the_guide_and_one_name_for_fly() {
     assert_eq!(guide.lines().filter(|it| it.starts_with('+')).count(), 3);
     assert!(!guide.contains("learn"));
     let on_fly = diff("README.md");
-    let (_, name) = on_fly.strip_prefix(&guide).unwrap().split_once("\n+").unwrap();
-    assert_eq!(name, "export RELEASE_NODE=\"${FLY_APP_NAME}@${FLY_PRIVATE_IP}\"\n");
+    let (_, name) = on_fly
+        .strip_prefix(&guide)
+        .unwrap()
+        .split_once("\n+")
+        .unwrap();
+    assert_eq!(
+        name,
+        "export RELEASE_NODE=\"${FLY_APP_NAME}@${FLY_PRIVATE_IP}\"\n"
+    );
     assert!(page("docs/guides/fly.md").contains(name));
     assert_eq!(diff("elixir/README.md"), guide);
 }

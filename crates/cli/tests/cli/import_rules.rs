@@ -16,7 +16,11 @@ fn imported(elixir: &str) -> String {
     let output = import.current_dir(dir.path()).output().unwrap();
     let (toml, error) = texts(&output);
     assert!(!toml.is_empty(), "{error}");
-    assert_eq!(output.status.success(), !running(&toml).is_empty(), "{toml}");
+    assert_eq!(
+        output.status.success(),
+        !running(&toml).is_empty(),
+        "{toml}"
+    );
     fs::write(dir.path().join("new.toml"), &toml).unwrap();
     run("config check new.toml");
     toml

@@ -5,11 +5,10 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use trunkline_discovery::platform::is_own_address;
 use trunkline_node::Target;
-use trunkline_node::probe::{Depth, ProbeConfig};
+use trunkline_node::probe::{Depth, ProbeConfig, probe};
 use trunkline_proto::{Reason, Step};
 
 use super::session::is_absent;
-use crate::remote::own_name::probe;
 
 const V4: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
 const V6: IpAddr = IpAddr::V6(Ipv6Addr::LOCALHOST);

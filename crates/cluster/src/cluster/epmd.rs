@@ -10,10 +10,8 @@ use trunkline_discovery::config::BuildCx;
 use trunkline_discovery::port_mapper::{MapperFailure, PortMapper, Registered};
 use trunkline_node::Target;
 use trunkline_node::epmd::client::{QueryError, names};
-use trunkline_node::probe::{Depth, ProbeConfig};
+use trunkline_node::probe::{Depth, ProbeConfig, probe};
 use trunkline_proto::{Flags, NodeName, Reason};
-
-use crate::remote::own_name::probe;
 
 /// Callers have their own, shorter limit.
 const LIMIT: Duration = Duration::from_secs(30);

@@ -4,12 +4,11 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 use trunkline_etf::Term;
-use trunkline_node::probe::{Depth, ProbeConfig};
+use trunkline_node::probe::{Depth, ProbeConfig, probe};
 use trunkline_node::{RpcError, Target};
 use trunkline_proto::{Creation, NodeName, Reason, Step};
 
 use super::hidden_nodes::caller;
-use super::own_name::probe;
 
 /// At most this many addresses of a name are probed.
 const MAX_ADDRESSES: usize = 4;

@@ -1,4 +1,4 @@
-//! Reaches other nodes and reads them: under which name, over which links, and with which Erlang.
+//! Reaches other nodes and reads them: over which links, and with which Erlang.
 //! Nothing here knows of members or of a cluster.
 
 pub mod cookie_forms;
@@ -7,4 +7,3 @@ pub mod eval;
 pub mod health;
 pub(crate) mod hidden_nodes;
 mod link;
-pub mod own_name;

@@ -184,7 +184,10 @@ fn running_nodes_that_a_reload_takes_off_the_list_keep_their_links_without_an_al
         world.list("api", 1..=listed);
         world.run(600);
         assert_eq!(world.links.len(), 4);
-        assert_eq!(world.wanted(|it| matches!(it, Action::FindAgents { .. })), 0);
+        assert_eq!(
+            world.wanted(|it| matches!(it, Action::FindAgents { .. })),
+            0
+        );
         assert_eq!(world.count(|it| matches!(it, Event::Alarm { .. })), 0);
     }
 }

@@ -1,10 +1,10 @@
 //! The node names that the agent uses.
 
 use anyhow::Result;
-use trunkline_interop::otp::{Epmd, Otp};
+use trunkline_interop::otp::Epmd;
 use trunkline_reconcile::Config;
 
-use crate::attached::site::{Agent, COOKIE, NO_MESH, name, start, until, until_on};
+use crate::attached::site::{Agent, NO_MESH, start, until_on};
 
 /// Records every node that connects, as a hash ring does.
 const RING: &str = "Me = self(), register(ring, spawn(fun() ->
@@ -38,42 +38,13 @@ async fn hash_rings_skip_the_agent_and_its_probes() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn agent_waits_while_one_with_the_old_name_is_attached() -> Result<()> {
+async fn allow_list_with_a_name_without_rem_gets_the_name_to_add() -> Result<()> {
     let epmd = Epmd::start()?;
     let a = start(&epmd, 1, NO_MESH)?;
-    let old = Otp::start(&epmd, "trunkline-app1@127.0.0.2", COOKIE, &["-hidden"])?;
-    old.eval(&format!("pong = net_adm:ping('{}')", name(1)))?;
+    a.eval("net_kernel:allow(['trunkline-app1@127.0.0.2'])")?;
     let agent = Agent::start(&epmd, 1, Config::default()).await?;
-    agent.until_said("another agent serves that node").await;
-    until_on(&a, "nodes(hidden)", "['trunkline-app1@127.0.0.2']");
-    assert!(!agent.has_said("attached · "), "{:?}", agent.said());
-    drop(old);
-    agent.until_said("attached · ").await;
-    until_on(&a, "nodes(hidden)", "['rem-trunkline-app1@127.0.0.2']");
-    Ok(())
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn old_names_are_used_and_remembered_after_not_allowed() -> Result<()> {
-    let epmd = Epmd::start()?;
-    let (a, b) = (start(&epmd, 1, NO_MESH)?, start(&epmd, 2, NO_MESH)?);
-    a.eval("net_kernel:allow(['app2@127.0.0.3', 'trunkline-app1@127.0.0.2'])")?;
-    b.eval("net_kernel:allow(['app1@127.0.0.2', 'trunkline-probe-app1@127.0.0.2'])")?;
-    b.eval(RING)?;
-    let agent = Agent::start(&epmd, 1, Config::default()).await?;
-    agent.list(1..=2);
-    agent.until_connected(1).await;
-    agent.until_said("which hash rings count").await;
-    let with_probe = "['app1@127.0.0.2','trunkline-probe-app1@127.0.0.2']";
-    until_on(&b, MEMBERS, with_probe);
-
-    a.eval("[disconnect_node(N) || N <- nodes(connected)]")?;
-    until("it attaches again", || agent.count("attached · ") == 2).await;
-    until_on(&a, "nodes()", "['app2@127.0.0.3']");
-    for node in [&a, &b] {
-        let refusals = || node.output().matches("disallowed node").count();
-        until("the refusal is logged", || refusals() > 0).await;
-        assert_eq!(refusals(), 1, "{}", node.output());
-    }
+    agent.until_said("rem-trunkline-app1@127.0.0.2").await;
+    assert!(agent.has_said("not_allowed"), "{:?}", agent.said());
+    assert_eq!(a.eval("nodes(hidden)")?, "[]");
     Ok(())
 }

@@ -14,10 +14,10 @@ fn verbs_use_a_name_with_rem_unless_the_node_refuses_it() -> Result<()> {
 
     // Commands of other tests hold numbers, too.
     a.eval(
-        "net_kernel:allow([list_to_atom(lists:concat(['trunkline-cli-', N, '@127.0.0.1'])) || N <- lists:seq(1, 99)])",
+        "net_kernel:allow([list_to_atom(lists:concat(['rem-trunkline-cli-', N, '@127.0.0.1'])) || N <- lists:seq(1, 99)])",
     )?;
     let said = hidden()?;
-    assert!(said.out.contains("'trunkline-cli-"), "{said:?}");
+    assert!(said.out.contains("'rem-trunkline-cli-"), "{said:?}");
     assert_eq!(site.desk.say(&["ping", A])?.code, 0);
     Ok(())
 }

@@ -98,7 +98,7 @@ fn each_fault_on_the_route_fails_its_check() -> Result<()> {
 
     node.eval("net_kernel:allow(['other@10.20.0.1'])")?;
     site.fails(APP, &["handshake/not_allowed"])?;
-    node.eval("net_kernel:allow(['trunkline-cli-1@10.20.0.9'])")?;
+    node.eval("net_kernel:allow(['rem-trunkline-cli-1@10.20.0.9'])")?;
     site.fails(APP, &[])?;
     node.signal(Signal::STOP);
     site.fails(APP, &["handshake/timeout"])?;

@@ -18,7 +18,8 @@ use crate::doctor::finding::Finding;
 const ROWS: &str = "[{{{'$1', majority}, true}, [], [{{'$1'}}]},
     {{{'$1', all_nodes}, '$2'}, [], [{{'$1', '$2'}}]}]";
 
-const REMOVE: &str = "call mnesia:del_table_copy(schema, Node) for each member that is gone for good";
+const REMOVE: &str =
+    "call mnesia:del_table_copy(schema, Node) for each member that is gone for good";
 
 /// `sides` are the nodes that run Mnesia.
 pub(super) async fn check<'a>(
@@ -45,7 +46,8 @@ pub(super) async fn check<'a>(
 
     let sources = &exam.sources;
     let has_list = sources.is_sound() && !(sources.all.is_empty() && exam.agents.is_empty());
-    let is_known = |it: &NodeName| sources.all.contains(it) || exam.cluster.members.contains_key(it);
+    let is_known =
+        |it: &NodeName| sources.all.contains(it) || exam.cluster.members.contains_key(it);
     let unlisted = Vec::from_iter(missing.into_iter().filter(|it| has_list && !is_known(it)));
     (!unlisted.is_empty()).then(|| {
         let text = format!("has members that no source lists: {}", list(unlisted));
@@ -89,6 +91,9 @@ mod tests {
         let rows = "[{half}, {most}, {elsewhere}, {half, [a@h, b@h]}, {most, [a@h, b@h, c@h]},
             {elsewhere, [a@h]}, {plain, [a@h, b@h]}]";
         let missing = "b@h".parse().unwrap();
-        assert_eq!(tables(&rows.parse().unwrap(), &[&missing].into()), [":half"]);
+        assert_eq!(
+            tables(&rows.parse().unwrap(), &[&missing].into()),
+            [":half"]
+        );
     }
 }

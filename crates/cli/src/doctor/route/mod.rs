@@ -13,9 +13,8 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use futures_util::future::join_all;
-use trunkline_cluster::own_name::probe;
 use trunkline_node::Node;
-use trunkline_node::probe::Depth;
+use trunkline_node::probe::{Depth, probe};
 use trunkline_proto::{NodeName, Reason, Step};
 
 use self::cookie::Fingerprints;

@@ -1,6 +1,5 @@
 //! The container that this program runs in.
 
-
 use toml::Table;
 
 use super::peers::Peers;
