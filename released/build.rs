@@ -13,44 +13,41 @@ const PATHS: &[&str] = &[
     "docs/guides/rust.md",
     "docs/guides/rust-services.md",
     "docs/rust",
-    "crates/cluster/README.md",
-    "crates/cluster/examples",
-    "crates/cluster/src/lib.rs",
     "crates/etf/README.md",
     "crates/etf/src/lib.rs",
     "crates/node/examples",
     "crates/node/src/lib.rs",
+    "crates/trunkline/README.md",
+    "crates/trunkline/examples",
+    "crates/trunkline/src/lib.rs",
 ];
 
-/// The only exceptions: the deliberate breaks, as the edits that `CHANGELOG.md` asks for.
-/// Its other breaks, such as `Error::Timeout`, touch no code of the manual.
-const BREAKS: &[(&str, &str)] = &[
-    (".strict()", ""),
-    ("etf::Strict, ", ""),
-    ("Strict(thumb)", "thumb"),
-];
+/// `.ci/run` sets this variable, so that no change passes without these doctests.
+const DEMAND: &str = "TRUNKLINE_NEEDS_HISTORY";
 
 fn main() -> Result<()> {
     println!("cargo::rerun-if-changed=src/release.rs");
     let out = Path::new(&env::var_os("OUT_DIR").expect("cargo sets it")).join("pages.rs");
-    // Without the history only the doctests fail, not the workspace's build.
-    let pages = pages().unwrap_or_else(|error| {
-        // A file that is never there, so the next build tries again.
-        println!("cargo::rerun-if-changed=history");
-        let message = format!("cannot read {RELEASE}: {error} · run `git fetch --unshallow`");
-        format!(
-            "#[doc = {:?}] mod history {{}}",
-            format!("```\npanic!(\"{{}}\", {message:?});\n```")
-        )
-    });
-    fs::write(out, pages)
+    if git(&["cat-file", "commit", RELEASE]).is_ok() {
+        return fs::write(out, pages()?);
+    }
+
+    // A file that is never there, so the next build tries again.
+    println!("cargo::rerun-if-changed=history");
+    let message = format!(
+        "the last release's manual is not tested, because the history lacks {RELEASE} · \
+         use a clone, after `git fetch --unshallow`"
+    );
+    println!("cargo::warning={message}");
+    let test = format!("```\nassert!(std::env::var_os({DEMAND:?}).is_none(), {message:?});\n```");
+    fs::write(out, format!("#[doc = {test:?}] mod history {{}}"))
 }
 
 /// A module for each file, with the file's code as its documentation.
 fn pages() -> Result<String> {
     let mut modules = String::new();
-    let list = [&["ls-tree", "-r", "--name-only", RELEASE], PATHS].concat();
-    for path in git(&list)?.lines() {
+    let files: String = PATHS.iter().copied().map(files).collect::<Result<_>>()?;
+    for path in files.lines() {
         let text = git(&["show", &format!("{RELEASE}:{path}")])?;
         let page = if path.ends_with(".md") {
             text
@@ -60,13 +57,19 @@ fn pages() -> Result<String> {
         } else {
             format!("````no_run\n{text}````")
         };
-        let page = BREAKS
-            .iter()
-            .fold(page, |it, (old, new)| it.replace(old, new));
         let name = path.to_lowercase().replace(['/', '.', '-'], "_");
         writeln!(modules, "#[doc = {page:?}] mod {name} {{}}").map_err(Error::other)?;
     }
     Ok(modules)
+}
+
+/// One line for each file below `path`.
+fn files(path: &str) -> Result<String> {
+    let files = git(&["ls-tree", "-r", "--full-tree", "--name-only", RELEASE, path])?;
+    match files.is_empty() {
+        true => Err(Error::other(format!("{RELEASE} has no file in {path}"))),
+        false => Ok(files),
+    }
 }
 
 fn git(args: &[&str]) -> Result<String> {

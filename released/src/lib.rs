@@ -1,5 +1,5 @@
 //! The Rust code in the manual of the last release, as doctests. When one fails, users' programs
-//! break too. `build.rs` lists the pages, and the deliberate breaks.
+//! break too. `build.rs` lists the pages.
 //!
 //! The manual shows these names only in prose:
 //!

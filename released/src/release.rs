@@ -1,2 +1,2 @@
 /// The commit of the last release.
-pub const RELEASE: &str = "ef7c4025";
+pub const RELEASE: &str = "893593d6";

@@ -206,8 +206,7 @@ pub(crate) fn of_local_node(
 /// # Errors
 /// When this user can't use the agent's files.
 pub async fn of_agent(agent: &LocalAgent) -> Result<Option<Tls>, ConfigError> {
-    // Without the query an agent of ef7c4025 leaves out the words beside an option file.
-    let files: Option<TlsFiles> = match agent.request("/api/v1/tls?both").await {
+    let files: Option<TlsFiles> = match agent.request("/api/v1/tls").await {
         Ok((200, body)) => serde_json::from_slice(&body).unwrap_or_default(),
         _ => None,
     };

@@ -88,8 +88,7 @@ pub(super) struct Answer {
     pub(super) next: u64,
     /// Whether older records are left out.
     pub(super) cut: bool,
-    /// The time of the agent's oldest record, of any age. Older agents don't tell it.
-    #[serde(default)]
+    /// The time of the agent's oldest record, of any age.
     pub(super) first_ms: Option<u64>,
     pub(super) listed: Vec<String>,
     pub(super) records: Vec<Record>,

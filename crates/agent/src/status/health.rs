@@ -7,7 +7,6 @@ use trunkline_cluster::health::Links;
 
 /// What the agent knows beyond who is connected.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
 pub struct Health {
     /// The alarms that are raised now.
     pub alarms: Vec<ActiveAlarm>,
@@ -15,7 +14,7 @@ pub struct Health {
     /// s.
     pub silent_ms: Option<u64>,
     /// Whether the agent was attached to the node, and that no longer runs.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub node_ended: bool,
     /// The node's links at the latest reading. Empty while the node is silent or the agent isn't
     /// attached.
@@ -30,19 +29,18 @@ pub struct Health {
     /// Which node has which cookie. Null unless the agent has two different cookies.
     pub cookies: Option<CookieChange>,
     /// The warning that the node has another cookie than `RELEASE_COOKIE`.
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unused_cookie: Option<String>,
     /// The listed hosts on which `learn` finds no node.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub left_out: Vec<LeftOutHost>,
     /// The listed hosts whose EPMD has not answered `learn` yet. They may still be starting.
-    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub awaited_hosts: BTreeSet<String>,
 }
 
 /// A listed host that has been without a node for longer than a restart takes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
 pub struct LeftOutHost {
     /// The source that lists it.
     pub source: String,
@@ -60,7 +58,6 @@ pub struct LeftOutHost {
 /// local node is among them. A command makes the fingerprints, from
 /// [`LocalAgent::cookies`](crate::socket::LocalAgent::cookies).
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
 pub struct CookieChange {
     /// The nodes that have the new cookie.
     pub new: BTreeSet<String>,
@@ -77,7 +74,6 @@ pub struct CookieChange {
 
 /// The earliest ends in the chains of certificates, in seconds since 1970. Null is unknown.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
 pub struct CertificateEnds {
     /// The earliest end among the node's certificates and those in the agent's files.
     pub own_end_s: Option<u64>,
@@ -89,7 +85,6 @@ pub struct CertificateEnds {
 
 /// Something that needs a person.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
 pub struct ActiveAlarm {
     /// The kind of alarm, such as `node_silent`. `docs/guides/alarms.md` lists them.
     pub code: String,
@@ -105,7 +100,6 @@ pub struct ActiveAlarm {
 
 /// The end of a link.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
 pub struct Loss {
     /// How long ago, in milliseconds.
     pub ago_ms: u64,

@@ -40,7 +40,6 @@ pub struct AgentStatus {
     /// All visible nodes that this node is connected to, listed or not.
     pub links: Vec<String>,
     /// Pairs of living nodes that can't connect, which keeps their meshes apart.
-    #[serde(default)]
     pub broken_paths: Vec<[String; 2]>,
 }
 
@@ -135,15 +134,12 @@ pub struct TopologyStatus {
     /// configuration switches the topology off.
     pub state: String,
     /// Why it is off, when it is.
-    #[serde(default)]
     pub off: Option<String>,
     /// Why its answers look wrong, when they do.
     pub alarm: Option<String>,
     /// What to do about the alarm.
-    #[serde(default)]
     pub cure: Option<String>,
     /// Whether this node stays although the topology no longer lists it. The alarm has the reason.
-    #[serde(default)]
     pub stays: bool,
     /// How many nodes it lists, including this one.
     pub listed: usize,
@@ -170,16 +166,12 @@ pub struct SourceStatus {
     /// Why the latest request failed. Null when it succeeded.
     pub error: Option<String>,
     /// What to do about the error.
-    #[serde(default)]
     pub cure: Option<String>,
     /// HTTP requests and DNS queries since the source started.
-    #[serde(default)]
     pub requests: u64,
     /// Failures since the source started.
-    #[serde(default)]
     pub errors: u64,
     /// The API's quota, from its latest answer. Null for sources without one.
-    #[serde(default)]
     pub quota: Option<QuotaStatus>,
 }
 
@@ -207,7 +199,6 @@ pub struct PeerStatus {
     /// `unlisted_but_connected`.
     pub state: String,
     /// Whether the sources no longer list it. It may still be connected.
-    #[serde(default)]
     pub missing: bool,
     /// `unchecked`, `passing` or `failing`.
     pub health: String,
@@ -235,7 +226,6 @@ pub struct ReasonStatus {
     /// What to do about it.
     pub cure: String,
     /// Whether a person has to fix it. Other failures pass by themselves.
-    #[serde(default)]
     pub lasting: bool,
     /// Whether the peer's EPMD lists it while its port is silent.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]

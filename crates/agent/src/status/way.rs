@@ -6,7 +6,6 @@ use serde::{Deserialize, Serialize};
 
 /// Where the agent dials a node.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
 #[non_exhaustive]
 pub struct Way {
     /// The address, if it doesn't come from the node's name.

@@ -45,12 +45,12 @@ pub(crate) fn run(args: &Args, cx: &Context) -> Result<ExitCode, Failure> {
 
 /// The agent's answer.
 #[derive(Default, Deserialize)]
-#[serde(default)]
 struct Changed {
     added: Vec<String>,
     changed: Vec<String>,
     removed: Vec<String>,
     settings: bool,
+    #[serde(default)]
     cookie: bool,
     restart: Vec<String>,
 }

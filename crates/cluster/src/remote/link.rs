@@ -10,7 +10,6 @@ pub type Links = BTreeMap<String, LinkHealth>;
 /// A link as one of its ends sees it. `None` is unknown: a rate needs two readings, and the
 /// kernel's figures need Linux.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
 pub struct LinkHealth {
     /// The state that the figures amount to.
     pub state: LinkState,
