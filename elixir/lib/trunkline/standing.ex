@@ -19,7 +19,7 @@ defmodule Trunkline.Standing do
 
   # `said` is the agent's last message. `until` has the end of each hold and of the lease of `taken`.
   # `waiting` has the standing that each caller knows.
-  defstruct [:said, :timer, taken: %{}, until: %{}, waiting: %{}]
+  defstruct [:said, :timer, taken: [], until: %{}, waiting: %{}]
 
   @spec start_link(term()) :: GenServer.on_start()
   def start_link(_), do: GenServer.start_link(__MODULE__, nil, name: __MODULE__)
@@ -78,16 +78,14 @@ defmodule Trunkline.Standing do
 
   # An agent that has just restarted has read no mesh yet.
   defp note_taken(state, %{lease: nil, has_round_ended: false}), do: state
-  defp note_taken(state, %{lease: nil}), do: %{state | taken: %{}, until: Map.delete(state.until, :taken)}
+  defp note_taken(state, %{lease: nil}), do: %{state | taken: [], until: Map.delete(state.until, :taken)}
 
-  defp note_taken(state, %{lease: {_read_at, lasts}, taken: taken}) do
-    taken = for {binary, runs?} <- taken, name <- decode(binary), into: %{}, do: {name, runs?}
-    %{state | taken: taken, until: Map.put(state.until, :taken, now() + lasts)}
-  end
+  defp note_taken(state, %{lease: {_read_at, lasts}, taken: taken}),
+    do: %{state | taken: taken, until: Map.put(state.until, :taken, now() + lasts)}
 
-  # A name with an unknown atom is that of no singleton here.
-  defp decode(binary) do
-    [:erlang.binary_to_term(binary, [:safe])]
+  # A name with an unknown atom is that of no singleton here. Its module may be loaded later, so each reading decodes it.
+  defp decode({binary, runs?}) do
+    [{:erlang.binary_to_term(binary, [:safe]), runs?}]
   rescue
     ArgumentError -> []
   end
@@ -118,7 +116,7 @@ defmodule Trunkline.Standing do
 
   defp standing(%{said: said} = state) do
     lasts? = &(is_map_key(state.until, &1) and state.until[&1] >= now())
-    taken = if lasts?.(:taken), do: state.taken, else: %{}
+    taken = if lasts?.(:taken), do: state.taken |> Enum.flat_map(&decode/1) |> Map.new(), else: %{}
     %{boot: said.boot, round_trip: said.round_trip, held?: lasts?.(:agent) or lasts?.(:cut), taken: taken}
   end
 
