@@ -186,6 +186,8 @@ fn mistake_stops_the_first_start_and_no_later_one() -> Result<()> {
 fn topologies_of_runtime_exs_name_the_node_and_survive_a_reload() -> Result<()> {
     let lab = Lab::new()?;
     let app = App::install(&lab, 1)?;
+    // The other listed host refuses the dial. Silence would hold the boot.
+    let _other = lab.host(2)?;
     let node = app.start_unnamed(&[NO_LIMIT, TOPOLOGIES])?;
     line(&node, "init: peers [], singleton on app@10.20.0.1");
     line(

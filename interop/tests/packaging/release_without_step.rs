@@ -27,10 +27,9 @@ fn dependency_alone_starts_the_agent_where_peers_are_named() -> Result<()> {
 
     // One node is the release, and the other runs from the sources, with the cookie in its
     // arguments.
-    let host = lab.host(1)?;
-    let first = release.start(&host, &[TOPOLOGIES])?;
+    let (other, host) = (lab.host(1)?, lab.host(2)?);
+    let first = release.start(&other, &[TOPOLOGIES])?;
     line(&first, "init: peers []");
-    let host = lab.host(2)?;
     let mut elixir = mix(host.command("elixir"), &project);
     elixir.args(["--name", "app@10.20.0.2", "--cookie", COOKIE]);
     elixir.args(["-S", "mix", "run", "--no-halt"]);
