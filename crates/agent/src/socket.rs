@@ -117,9 +117,9 @@ mod tests {
 
     fn status_route(node: &str) -> Router {
         let status = serde_json::json!({
-            "version": "1", "pid": 1, "uptime_ms": 1, "unlisted": [], "links": [], "topologies": [],
+            "version": "1", "pid": 1, "uptime_ms": 1, "unlisted": [], "links": [], "broken_paths": [], "topologies": [],
             "node": { "name": node, "attached": true, "cookie_source": "", "epmd_port": 4369 },
-            "first_round_ended": true, "health": {},
+            "first_round_ended": true, "health": crate::health::Health::default(),
         });
         Router::new().route("/api/v1/status", get(async move || Json(status)))
     }

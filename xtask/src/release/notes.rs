@@ -24,8 +24,9 @@ pub(super) fn obstacles(checkout: &Path) -> Result<Vec<String>> {
 
 fn pages_with(words: &str, checkout: &Path) -> Result<Vec<String>> {
     let mut grep = Command::new("git");
-    grep.args(["grep", "-l", "-F", "-e", words, "--"])
-        .args(PAGES);
+    // A download has no index.
+    grep.args(["grep", "--no-index", "--exclude-standard"]);
+    grep.args(["-l", "-F", "-e", words, "--"]).args(PAGES);
     let ended = grep.current_dir(checkout).output().context("git grep")?;
     // Git exits with 1 when it finds nothing.
     ensure!(
@@ -43,7 +44,7 @@ mod tests {
     use std::fs;
 
     use super::*;
-    use crate::run::{output, root};
+    use crate::run::root;
 
     #[test]
     fn each_page_with_a_note_is_an_obstacle_until_the_note_is_removed() {
@@ -55,9 +56,6 @@ mod tests {
             fs::write(checkout.join(page), format!("{note}, so clone it.")).unwrap();
         }
         fs::write(checkout.join("RELEASING.md"), NOTES.join("\n")).unwrap();
-        for args in [["init", "."], ["add", "."]] {
-            output(Command::new("git").args(args).current_dir(checkout)).unwrap();
-        }
         for page in pages {
             let found = obstacles(checkout).unwrap();
             assert!(found[0].starts_with(page), "{found:?}");

@@ -196,9 +196,15 @@ mod tests {
     #[test]
     fn readyz_names_a_silence_and_fails_for_its_alarm_only_on_request() {
         let said = |silent_ms: u64, code: &str, is_unready| {
-            let health =
-                serde_json::json!({ "silent_ms": silent_ms, "alarms": [{ "code": code }] });
-            let health = serde_json::from_value(health).unwrap();
+            let alarm = crate::health::ActiveAlarm {
+                code: code.to_owned(),
+                ..Default::default()
+            };
+            let health = Health {
+                silent_ms: Some(silent_ms),
+                alarms: vec![alarm],
+                ..Health::default()
+            };
             let ready = (StatusCode::OK, "2 of 2 nodes\n".to_owned());
             let (code, text) = with_silence(ready, &health, is_unready);
             format!("{} {text}", code.as_u16())
@@ -217,11 +223,11 @@ mod tests {
             let topologies = states.iter().map(|state| {
                 serde_json::json!({
                     "name": state, "strategy": "dns", "state": state, "listed": 1,
-                    "lists_self": false, "sources": [], "peers": [],
+                    "lists_self": false, "stays": false, "sources": [], "peers": [],
                 })
             });
             let status = serde_json::from_value(serde_json::json!({
-                "version": "1", "pid": 1, "uptime_ms": 1, "unlisted": [], "links": [],
+                "version": "1", "pid": 1, "uptime_ms": 1, "unlisted": [], "links": [], "broken_paths": [],
                 "node": { "name": "a@h", "attached": true, "cookie_source": "", "epmd_port": 4369 },
                 "topologies": topologies.collect::<Vec<_>>(),
             }));
@@ -243,7 +249,7 @@ mod tests {
     fn readyz_names_listed_peers_without_a_connection() {
         let peer = |node: &str, state: &str, reason: Option<&str>| {
             let reason =
-                reason.map(|code| serde_json::json!({ "code": code, "text": "", "cure": "" }));
+                reason.map(|code| serde_json::json!({ "code": code, "text": "", "cure": "", "lasting": false }));
             serde_json::json!({
                 "node": node, "state": state, "missing": state == "missing", "reason": reason,
                 "health": "unchecked", "failures": 0, "labels": {}, "sources": [],
@@ -260,11 +266,11 @@ mod tests {
             let topology = |name: &str| {
                 serde_json::json!({
                     "name": name, "strategy": "dns", "state": "active", "listed": 1,
-                    "lists_self": true, "sources": [], "peers": peers,
+                    "lists_self": true, "stays": false, "sources": [], "peers": peers,
                 })
             };
             let status = serde_json::from_value(serde_json::json!({
-                "version": "1", "pid": 1, "uptime_ms": 1, "unlisted": [], "links": [],
+                "version": "1", "pid": 1, "uptime_ms": 1, "unlisted": [], "links": [], "broken_paths": [],
                 "node": { "name": "a@h", "attached": attached, "cookie_source": "", "epmd_port": 4369 },
                 "topologies": [topology("one"), topology("two")],
             }));

@@ -143,7 +143,7 @@ mod tests {
         let links = serde_json::json!({
             "b@h": {"state": "saturated", "rtt_us": 50_000, "queued_bytes": 1000, "queue_limit_bytes": 1000, "retransmissions": 4},
             "\"c\"@h": {"state": "good", "rtt_us": 200, "queued_bytes": 24, "queue_limit_bytes": 1000},
-            "d@h": {},
+            "d@h": {"state": "unknown"},
         });
         let links = serde_json::from_value(links).unwrap();
         let mut registry = Registry::default();

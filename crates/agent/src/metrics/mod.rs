@@ -293,7 +293,7 @@ mod tests {
             "node": { "name": "a@h", "attached": true, "reason": null, "cookie_source": "", "epmd_port": 4369 },
             "topologies": [{
                 "name": "the \"web\"\n", "strategy": "digitalocean", "state": "active", "alarm": null,
-                "listed": 3, "lists_self": true,
+                "listed": 3, "lists_self": true, "stays": false,
                 "sources": [{
                     "id": "tag", "kind": "authoritative", "last_answer_ms": 2500, "error": "no",
                     "requests": 12, "errors": 3, "quota": { "limit": 5000, "remaining": 4988, "reset_ms": 9 },
@@ -303,8 +303,8 @@ mod tests {
             }],
             "broken_paths": [["b@h", "c@h"]],
         });
-        let stalled = json!({ "code": "link_stalled" });
-        let health = json!({ "silent_ms": 2500, "alarms": [stalled, stalled] });
+        let stalled = json!({ "code": "link_stalled", "text": "", "cure": "", "lasted_ms": 0 });
+        let health = json!({ "silent_ms": 2500, "alarms": [stalled, stalled], "links": {}, "draining": [], "last_losses": {} });
 
         let mut registry = Registry::default();
         registry.register_collector(Box::new(Page {

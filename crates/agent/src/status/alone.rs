@@ -40,11 +40,11 @@ mod tests {
 
     fn is_alone(change: impl FnOnce(&mut TopologyStatus, &mut Health)) -> bool {
         let status = json!({
-            "version": "0.1.0", "pid": 1, "uptime_ms": 1, "unlisted": [], "links": [],
+            "version": "0.1.0", "pid": 1, "uptime_ms": 1, "unlisted": [], "links": [], "broken_paths": [],
             "node": {"name": "a@h", "attached": true, "cookie_source": "", "epmd_port": 4369},
             "topologies": [{
-                "name": "web", "strategy": "dns", "state": "active", "listed": 1, "lists_self": true,
-                "sources": [{"id": "web", "kind": "sampling"}], "peers": [],
+                "name": "web", "strategy": "dns", "state": "active", "listed": 1, "lists_self": true, "stays": false,
+                "sources": [{"id": "web", "requests": 0, "errors": 0, "kind": "sampling"}], "peers": [],
             }],
         });
         let mut status: AgentStatus = serde_json::from_value(status).unwrap();

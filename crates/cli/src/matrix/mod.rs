@@ -263,7 +263,7 @@ mod tests {
                 "d@h": {"state": "stalled", "last_input_ms": 41_000},
             },
             "b@h": {"a@h": {"state": "lossy", "lost_percent": 30}},
-            "c@h": {"a@h": {}},
+            "c@h": {"a@h": {"state": "unknown"}},
         });
         let matrix = matrix.with_health(serde_json::from_value(health).unwrap());
         let matrix = matrix.with_broken(vec![["b@h".into(), "d@h".into()]]);

@@ -103,7 +103,7 @@ fn passwords_in_addresses_are_not_written() {
             format!("strategy: LibclusterEtcd.Strategy, config: [etcd_nodes: [\"{address}\"]]");
         let text = import(topologies(&format!("web: [{etcd}]")).as_bytes());
         assert!(
-            text.starts_with("exit 0\n") && !text.contains("hush"),
+            text.contains("[topologies.web]") && !text.contains("hush"),
             "{text}"
         );
     }

@@ -30,7 +30,7 @@ fn backing_off() -> World {
 }
 
 fn agent_arrives(world: &mut World) {
-    let agent = format!("trunkline-{}", node(2)).parse().unwrap();
+    let agent = format!("rem-trunkline-{}", node(2)).parse().unwrap();
     world.engine.link_up(world.at(), &agent);
     world.run(0);
 }

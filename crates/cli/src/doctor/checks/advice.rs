@@ -72,10 +72,10 @@ mod tests {
         let offers = |strategy: &str, state: &str, why: &Reason| {
             let topology = json!({
                 "name": "web", "strategy": strategy, "state": "active", "listed": 2,
-                "lists_self": true, "sources": [],
+                "lists_self": true, "stays": false, "sources": [],
                 "peers": [{
                     "node": "db@10.0.0.9", "state": state, "health": "failing", "failures": 0,
-                    "labels": {}, "sources": [],
+                    "missing": false, "labels": {}, "sources": [],
                 }],
             });
             let advice = of_droplets(&node, why, &serde_json::from_value(topology).unwrap());

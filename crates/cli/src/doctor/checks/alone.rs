@@ -135,8 +135,8 @@ mod tests {
 
     fn topology(strategy: &str, error: Option<&str>) -> TopologyStatus {
         let status = json!({
-            "name": "web", "strategy": strategy, "state": "active", "listed": 1, "lists_self": true,
-            "sources": [{"id": "web", "kind": "sampling", "error": error}], "peers": [],
+            "name": "web", "strategy": strategy, "state": "active", "listed": 1, "lists_self": true, "stays": false,
+            "sources": [{"id": "web", "requests": 0, "errors": 0, "kind": "sampling", "error": error}], "peers": [],
         });
         serde_json::from_value(status).unwrap()
     }

@@ -129,18 +129,21 @@ mod tests {
     use super::*;
 
     fn symptom(health: Value) -> Option<Symptom> {
-        let health = serde_json::from_value(health).unwrap();
+        let mut whole = json!(Health::default());
+        whole.as_object_mut()?.extend(health.as_object()?.clone());
+        let health = serde_json::from_value(whole).unwrap();
         of_agent(&"b@h".parse().unwrap(), &health)
     }
 
     #[test]
     fn only_a_link_that_went_silent_shows_that_the_host_has_stopped() {
-        let loss = |reason| json!({"b@h": {"ago_ms": 5, "reason": reason}});
+        let loss = |reason| json!({"b@h": {"ago_ms": 5, "reason": reason, "planned": false}});
         let lost = |reason| symptom(json!({"last_losses": loss(reason)}));
         assert_eq!(lost("net_tick_timeout"), Some(Symptom::TimedOut(5)));
         assert_eq!(lost("connection_closed"), Some(Symptom::Ended(5)));
         assert_eq!(symptom(json!({})), None);
-        let old = json!({"b@h": {"ago_ms": 3_600_000, "reason": "net_tick_timeout"}});
+        let old =
+            json!({"b@h": {"ago_ms": 3_600_000, "reason": "net_tick_timeout", "planned": false}});
         assert_eq!(
             symptom(json!({"last_losses": old})),
             Some(Symptom::Ended(3_600_000))

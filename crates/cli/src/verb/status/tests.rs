@@ -16,39 +16,40 @@ fn text(status: &AgentStatus, syntax: SyntaxFlag) -> String {
 /// The text for these peers of one topology, without its sources.
 fn with_health(peers: &[Value], health: Value) -> String {
     let topologies = json!([topology("web", peers, json!({"sources": []}))]);
-    let health = serde_json::from_value(health).unwrap();
+    let health = serde_json::from_value(with(json!(Health::default()), health)).unwrap();
     super::text::text(&status(&topologies, json!({})), &health, None, PLAIN)
 }
 
-fn peer(node: &str, state: &str, more: Value) -> Value {
-    let mut peer = json!({
-        "node": node, "state": state, "health": "unchecked", "failures": 0, "labels": {}, "sources": [],
-    });
+/// `object` with these further keys.
+fn with(mut object: Value, more: Value) -> Value {
     let more = more.as_object().unwrap().clone();
-    peer.as_object_mut().unwrap().extend(more);
-    peer
+    object.as_object_mut().unwrap().extend(more);
+    object
+}
+
+fn peer(node: &str, state: &str, more: Value) -> Value {
+    let peer = json!({
+        "node": node, "state": state, "missing": false, "health": "unchecked", "failures": 0, "labels": {}, "sources": [],
+    });
+    with(peer, more)
 }
 
 fn status(topologies: &Value, more: Value) -> AgentStatus {
-    let mut status = json!({
-        "version": "1", "pid": 1, "uptime_ms": 1, "unlisted": [], "links": [],
+    let status = json!({
+        "version": "1", "pid": 1, "uptime_ms": 1, "unlisted": [], "links": [], "broken_paths": [],
         "node": { "name": "app@10.0.0.5", "attached": true, "reason": null, "cookie_source": "", "epmd_port": 4369 },
         "topologies": topologies,
     });
-    let more = more.as_object().unwrap().clone();
-    status.as_object_mut().unwrap().extend(more);
-    serde_json::from_value(status).unwrap()
+    serde_json::from_value(with(status, more)).unwrap()
 }
 
 fn topology(name: &str, peers: &[Value], more: Value) -> Value {
-    let mut topology = json!({
+    let topology = json!({
         "name": name, "strategy": "dns", "state": "active", "alarm": null, "listed": 1,
-        "lists_self": true, "peers": peers,
-        "sources": [{"id": format!("{name}/a"), "kind": "sampling", "last_answer_ms": 3100}],
+        "lists_self": true, "stays": false, "peers": peers,
+        "sources": [{"id": format!("{name}/a"), "requests": 0, "errors": 0, "kind": "sampling", "last_answer_ms": 3100}],
     });
-    let more = more.as_object().unwrap().clone();
-    topology.as_object_mut().unwrap().extend(more);
-    topology
+    with(topology, more)
 }
 
 #[test]
@@ -56,7 +57,8 @@ fn problems_come_first() {
     let cookie = json!({
         "code": "cookie_mismatch", "text": "the cookies differ", "cure": "give both the same", "lasting": true,
     });
-    let closed = json!({"code": "closed", "text": "closed in the greeting", "cure": ""});
+    let closed =
+        json!({"code": "closed", "text": "closed in the greeting", "cure": "", "lasting": false});
     let peers = [
         peer(
             "app@10.0.0.10",
@@ -78,7 +80,7 @@ fn problems_come_first() {
         ),
     ];
 
-    let failing = json!({"id": "far/droplets", "kind": "authoritative", "last_answer_ms": 7_260_000,
+    let failing = json!({"id": "far/droplets", "requests": 0, "errors": 0, "kind": "authoritative", "last_answer_ms": 7_260_000,
         "error": "the API says\n\u{1b}[31m\"no\"", "cure": "wait"});
     let topologies = json!([
         topology("web", &peers, json!({})),
@@ -129,7 +131,7 @@ fn agent_without_its_node_shows_the_reason() {
     )]);
     let node = json!({"node": {
         "name": "a@h", "attached": false, "cookie_source": "", "epmd_port": 4369,
-        "reason": {"code": "not_registered", "text": "epmd there knows no node a", "cure": "start the node"},
+        "reason": {"code": "not_registered", "text": "epmd there knows no node a", "cure": "start the node", "lasting": false},
     }});
     assert_snapshot!(text(&status(&topologies, node), PLAIN), @r"
     a@h: the agent is not attached to it (not_registered): epmd there knows no node a · start the node
@@ -145,7 +147,7 @@ fn labels_of_a_source_name_the_cause() {
     let held = |node, why| peer(node, "discovered", json!({"labels": {"not_dialled": why}}));
     let service = json!({
         "labels": {"not_headless": "web.shop.svc.cluster.local"}, "failures": 2,
-        "reason": {"code": "timeout", "text": "no answer", "cure": "open the firewall"},
+        "reason": {"code": "timeout", "text": "no answer", "cure": "open the firewall", "lasting": false},
     });
     let peers = [
         held("b@h", "not ready"),
@@ -266,7 +268,8 @@ fn headline_has_the_stalled_links_of_connected_peers() {
 #[test]
 fn links_show_their_health_real_age_and_last_loss_and_bad_ones_come_first() {
     let connected = |node| peer(node, "connected", json!({"connected_ms": 4000}));
-    let closed = json!({"reason": {"code": "closed", "text": "closed", "cure": ""}});
+    let closed =
+        json!({"reason": {"code": "closed", "text": "closed", "cure": "", "lasting": false}});
     let peers = [
         connected("b@h"),
         connected("c@h"),
@@ -283,9 +286,9 @@ fn links_show_their_health_real_age_and_last_loss_and_bad_ones_come_first() {
             "d@h": {"state": "unknown"},
         },
         "last_losses": {
-            "b@h": {"ago_ms": 1_204_000, "reason": "net_tick_timeout"},
+            "b@h": {"ago_ms": 1_204_000, "reason": "net_tick_timeout", "planned": false},
             "d@h": {"ago_ms": 9000, "reason": "connection_closed", "planned": true},
-            "e@h": {"ago_ms": 60_000, "reason": "connection_closed"},
+            "e@h": {"ago_ms": 60_000, "reason": "connection_closed", "planned": false},
         },
     });
 
@@ -312,7 +315,7 @@ fn draining_peers_are_no_problem_unless_a_person_is_needed() {
     ];
     let health = json!({
         "draining": ["b@h", "c@h", "d@h", "forgotten@h", "app@10.0.0.5"],
-        "last_losses": {"c@h": {"ago_ms": 9000, "planned": true}},
+        "last_losses": {"c@h": {"ago_ms": 9000, "reason": "", "planned": true}},
     });
     assert_snapshot!(with_health(&peers, health), @r"
     app@10.0.0.5: 1 of 2 peers connected, 1 more away as planned · a planned stop

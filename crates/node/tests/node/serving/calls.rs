@@ -35,7 +35,7 @@ async fn results_and_exceptions_reach_remote_and_local_callers() {
     });
     for from in [&one, &two] {
         let panic = call(from, &two, "panic").await.unwrap_err().to_string();
-        assert_eq!(panic, "it failed with {:panic, _}");
+        assert_eq!(panic, "it failed with {:panic, _, _}");
         assert_eq!(call(from, &two, "echo").await, Ok(term!([1])));
         assert_eq!(
             call(from, &two, "throw").await,
