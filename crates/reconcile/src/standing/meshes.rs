@@ -47,7 +47,7 @@ impl Meshes {
     ) {
         match seen {
             Ok(Some(view)) => {
-                let nodes = &view.nodes - &view.silent;
+                let nodes: BTreeSet<_> = view.nodes.difference(&view.silent).cloned().collect();
                 self.0.retain(|other, _| !nodes.contains(other));
                 let mesh = Mesh {
                     read: now,
