@@ -50,6 +50,7 @@ const NODE: Layers = Layers {
         // Plain types and tools.
         "ids",
         "lock",
+        "redact",
         "wakers",
         "target",
         "lifetime",

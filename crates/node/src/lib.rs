@@ -94,6 +94,8 @@ pub mod probe;
 mod process;
 mod process_table;
 mod program;
+#[doc(hidden)]
+pub mod redact;
 mod registration;
 mod router;
 mod rpc;

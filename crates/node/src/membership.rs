@@ -2,6 +2,7 @@
 
 use trunkline_proto::{Cookie, NodeName};
 
+use crate::redact;
 use crate::{Node, NodeEvents, NodeType};
 
 /// Which nodes [`Node::nodes`] lists, as the arguments of `erlang:nodes/1`.
@@ -81,6 +82,7 @@ impl Node {
     /// Changes the cookie for all peers without one of their own: `erlang:set_cookie(Cookie)`.
     /// Existing connections stay.
     pub fn set_default_cookie(&self, cookie: Cookie) {
+        redact::hide(&cookie);
         let mut admission = self.router.admission_mut();
         *admission = admission.clone().with_cookie(cookie);
     }
@@ -88,6 +90,7 @@ impl Node {
     /// Changes the cookie for one peer, in both directions: `erlang:set_cookie(Peer, Cookie)`. An
     /// existing connection stays.
     pub fn set_cookie(&self, peer: NodeName, cookie: Cookie) {
+        redact::hide(&cookie);
         let mut admission = self.router.admission_mut();
         *admission = admission.clone().with_cookie_of(peer, cookie);
     }

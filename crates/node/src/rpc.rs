@@ -7,13 +7,13 @@ use thiserror::Error;
 use tokio::sync::oneshot;
 use tokio::time::{sleep, timeout};
 use trunkline_etf::{Atom, Pid, Reference, Term, atom, term};
-use trunkline_proto::redact::atoms_only;
 use trunkline_proto::{Flags, NodeName, Reason};
 
 use crate::call::{CallError, call_over};
 use crate::connection::Connection;
 use crate::ids::atom_of;
 use crate::pending::Pending;
+use crate::redact::atoms_only;
 use crate::router::Router;
 use crate::system::Call;
 use crate::{Exception, Message, Node, SendError, SpawnError};

@@ -80,7 +80,6 @@ mod flags;
 pub mod handshake;
 mod name;
 mod reason;
-pub mod redact;
 mod time;
 mod tls;
 mod wire;

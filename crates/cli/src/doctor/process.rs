@@ -6,8 +6,8 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use trunkline_cluster::eval::{Program, Route, millis};
 use trunkline_etf::Term;
+use trunkline_node::redact::atoms_only;
 use trunkline_proto::NodeName;
-use trunkline_proto::redact::atoms_only;
 
 use super::cluster::Cluster;
 use super::links::Survey;

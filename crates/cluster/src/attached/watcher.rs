@@ -5,8 +5,8 @@
 //! with our connection. On a node that is stopping it stays until the applications have stopped.
 
 use trunkline_etf::{Pid, Term};
+use trunkline_node::redact::atoms_only;
 use trunkline_proto::NodeName;
-use trunkline_proto::redact::atoms_only;
 use trunkline_reconcile::{LinkEnd, Membership};
 
 use crate::beam::membership;

@@ -8,7 +8,6 @@ use std::time::Duration;
 use rand::seq::IteratorRandom as _;
 use tokio::time::timeout;
 use trunkline_etf::Term;
-use trunkline_proto::redact::atoms_only;
 
 use super::GlobalError;
 use super::join::Partner;
@@ -16,6 +15,7 @@ use super::locks::{Backoff, Nodes};
 use super::server::Server;
 use super::state::{Effect, State};
 use super::wire::{self, Entry, Op};
+use crate::redact::atoms_only;
 
 /// A peer that keeps the partition locked for this long without finishing the join is disconnected.
 const EXCHANGE: Duration = Duration::from_secs(120);

@@ -9,13 +9,13 @@ use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
 use trunkline_etf::{Atom, Pid, Term, atom};
 use trunkline_proto::Flags;
-use trunkline_proto::redact::atoms_only;
 
 use super::state::{Effect, State};
 use super::wire::Entry;
 use super::{Global, GlobalError};
 use crate::call::call_over;
 use crate::lock::lock;
+use crate::redact::atoms_only;
 use crate::service::Service;
 use crate::{DownReason, Node, Process, Target};
 
