@@ -3,8 +3,10 @@
 
 use trunkline_agent::erl_flags::ErlFlags;
 use trunkline_agent::identity::release::Launch;
-use trunkline_discovery::platform::{Env, FoundCookie};
+use trunkline_discovery::platform::{CookieSource, Env, FoundCookie, env_cookie};
 use trunkline_discovery::text::read_lossy;
+
+use crate::console::failure::Failure;
 
 /// Warns when `vm.args` has another cookie than `RELEASE_COOKIE`, as the file that
 /// `rebar3 new release` writes does.
@@ -17,6 +19,21 @@ pub(crate) fn warn_of_unused_cookie(cookie: &FoundCookie, env: &Env) {
             "the release has a cookie of its own and ignores RELEASE_COOKIE · {place} · remove \
              -setcookie there"
         );
+    }
+}
+
+/// A release without `-setcookie` takes the user's own file, such as one that `erl` has made with a
+/// random cookie. Its node would then meet none of the peers that have `RELEASE_COOKIE`.
+pub(crate) fn refuse_other_file(cookie: &FoundCookie, env: &Env) -> Result<(), Failure> {
+    let is_file = matches!(cookie.source, CookieSource::Home(_) | CookieSource::Xdg(_));
+    let given = env_cookie(env).ok().flatten();
+    match is_file && given.is_some_and(|it| it.secret_cookie != cookie.secret_cookie) {
+        true => Err(Failure::operation(
+            "the release reads this file, which has another cookie than RELEASE_COOKIE",
+            cookie.source.to_string(),
+            "delete that file; if its cookie is the right one, put that into RELEASE_COOKIE",
+        )),
+        false => Ok(()),
     }
 }
 

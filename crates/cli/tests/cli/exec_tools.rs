@@ -87,6 +87,22 @@ fn relx_gets_the_cookie_file_only_without_setcookie() {
 }
 
 #[test]
+fn relx_is_not_started_with_another_cookie_in_the_users_own_file() {
+    let host = Host::new();
+    let app = relx(&host, "-name ${RELEASE_NODE}\n");
+    let seen = |cookie: &str| {
+        fs::write(host.path(".erlang.cookie"), cookie).unwrap();
+        let mut command = host.exec("", &[&app, "foreground"]);
+        host.seen(command.env("HOME", host.dir.path()))
+    };
+    assert_snapshot!(seen("MADEBYERLATANEARLIERSTART"), @r"
+    exit 1
+    stderr: trunkline: the release reads this file, which has another cookie than RELEASE_COOKIE · DIR/.erlang.cookie · delete that file; if its cookie is the right one, put that into RELEASE_COOKIE
+    ");
+    assert!(seen(SECRET).contains("stdout: foreground"));
+}
+
+#[test]
 fn relx_release_without_the_start_script_gets_a_warning_about_other_shells() {
     let host = Host::new();
     let app = relx(&host, TEMPLATE);
