@@ -26,7 +26,9 @@ pub(super) async fn check<'a>(
     exam: &Examination,
     sides: impl Iterator<Item = Side<'a>>,
 ) -> Option<Finding> {
-    let sides = Vec::from_iter(sides.filter(|(_, it)| it.missing().next().is_some()));
+    let mut sides = Vec::from_iter(sides);
+    let has_list = lists_all(exam, sides.iter().map(|(node, _)| *node));
+    sides.retain(|(_, it)| it.missing().next().is_some());
     let missing = BTreeSet::from_iter(sides.iter().flat_map(|(_, it)| it.missing()));
 
     let asked = sides.iter().map(|side| without_majority(exam, *side));
@@ -44,16 +46,28 @@ pub(super) async fn check<'a>(
         return Some(MNESIA.fail("mnesia_no_majority", text, cure));
     }
 
-    let sources = &exam.sources;
-    let has_list = sources.is_sound() && !(sources.all.is_empty() && exam.agents.is_empty());
-    let is_known =
-        |it: &NodeName| sources.all.contains(it) || exam.cluster.members.contains_key(it);
+    let is_known = |it: &NodeName| {
+        let cluster = &exam.cluster;
+        exam.sources.all.contains(it) || cluster.members.contains_key(it) || cluster.is_draining(it)
+    };
     let unlisted = Vec::from_iter(missing.into_iter().filter(|it| has_list && !is_known(it)));
     (!unlisted.is_empty()).then(|| {
         let text = format!("has members that no source lists: {}", list(unlisted));
         let cure = format!("{REMOVE}, before a table loses its majority");
         MNESIA.warn("mnesia_unlisted", text, cure)
     })
+}
+
+/// A source that omits a `running` member says nothing about the others. An agent's own node is no
+/// peer, so its list may lack it.
+fn lists_all<'a>(exam: &Examination, mut running: impl Iterator<Item = &'a NodeName>) -> bool {
+    let (sources, agents) = (&exam.sources, &exam.agents);
+    let is_own = |node: &NodeName| {
+        agents.iter().any(|it| it.node == *node) || exam.targets.nodes.first() == Some(node)
+    };
+    sources.is_sound()
+        && !(sources.all.is_empty() && agents.is_empty())
+        && running.all(|node| sources.all.contains(node) || is_own(node))
 }
 
 /// The tables that refuse this node's writes. None if it doesn't answer, which other checks report.
