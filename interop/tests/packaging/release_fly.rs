@@ -41,7 +41,7 @@ defmodule Hello.Worker do
   def handle_info(:tick, n), do: {:noreply, tick(n)}
 
   defp tick(n) do
-    Phoenix.PubSub.broadcast(Hello.PubSub, {node(), n})
+    Phoenix.PubSub.broadcast(Hello.PubSub, {Enum.join([node(), System.get_env("FLY_IMAGE_REF")], " of "), n})
     Process.send_after(self(), :tick, 100)
     n + 1
   end
@@ -173,9 +173,10 @@ impl Site {
             server.env("RELEASE_MODE", "embedded");
         }
 
+        let (name, ip) = (deployed.name, self.fly.machine(n).ip);
         Ok(Machine {
             n,
-            node: format!("hello@{}", app.host.fly6()),
+            sender: format!("{name}@{ip} of registry.fly.io/{name}:deployment-{image}"),
             process: app.start(server),
             app,
             variables,
@@ -185,7 +186,8 @@ impl Site {
 
 struct Machine {
     n: u8,
-    node: String,
+    /// Its node and its image, as the worker prints them.
+    sender: String,
     process: Process,
     app: App,
     variables: Vec<(String, String)>,
@@ -204,7 +206,7 @@ impl Machine {
 
     /// Returns the number of the first broadcast of `sender` that has arrived.
     fn heard_without_a_gap(&self, sender: &Self) -> u32 {
-        let prefix = format!("heard {} ", sender.node);
+        let prefix = format!("heard {} ", sender.sender);
         let heard = wait::until("three broadcasts", PATIENCE, || {
             let log = wait::seen(self.process.output());
             let (whole_lines, _) = log.rsplit_once('\n')?;

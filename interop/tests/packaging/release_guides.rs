@@ -65,7 +65,9 @@ fn relx_release_becomes_a_cluster_and_obeys_other_shells() -> Result<()> {
     // Only the user's own file has the cookie.
     for pid in first.pids() {
         let arguments = fs::read(format!("/proc/{pid}/cmdline")).unwrap_or_default();
-        assert!(!String::from_utf8_lossy(&arguments).contains(&site.cookie));
+        // The test's own shell has the typed line.
+        let arguments = String::from_utf8_lossy(&arguments).replace(start.trim(), "");
+        assert!(!arguments.contains(&site.cookie), "{arguments}");
     }
     let mode =
         "grep -rlF \"$(head -1 ~/.erlang.cookie)\" my_app ~/.erlang.cookie | xargs stat -c %a";

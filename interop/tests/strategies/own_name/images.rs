@@ -29,7 +29,7 @@ fn machines_with_another_image_are_one_line_in_the_log_status_and_doctor() {
     let vars = [("FLY_APP_NAME", "hello"), ("RELEASE_NODE", nodes[0].name())];
     let verb = |verb| say(&mut trunkline(new, &[verb], &vars));
     let line = format!(
-        "each of {}, {} {APART} · node_basename = \"learn\"",
+        "each of {}, {} {APART} · one name in RELEASE_NODE, or node_basename = \"learn\"",
         old.fly6(),
         older.fly6()
     );
@@ -62,7 +62,7 @@ fn machines_with_another_image_are_one_line_in_the_log_status_and_doctor() {
         || {
             let said = Said::of(&mut trunkline(new, &["doctor", "--json"], &vars)).ok()?;
             let (_, rest) = said.out.split_once("the node has no peer: each of ")?;
-            rest.find(r#"if it should have one, node_basename: \"learn\" in the child"#)
+            rest.find(r#"if it should have one, one name in RELEASE_NODE, or node_basename: \"learn\" in the child"#)
                 .filter(|_| said.code == 0)
         },
     );
