@@ -12,6 +12,9 @@ defmodule Trunkline.Boot do
   # In milliseconds: how long silent hosts delay a Mnesia that would make a new database.
   @doubt_limit 15_000
 
+  # In milliseconds: after this time with its links, a held boot goes on without the agent's word.
+  @link_limit 3000
+
   # In milliseconds. OTP sends no message when a stop begins.
   @stop_check 100
 
@@ -23,7 +26,7 @@ defmodule Trunkline.Boot do
   def await({binary, _options}) do
     limit = Launch.await_limit()
     warn_of_await(Application.get_env(:trunkline, :await, limit), limit)
-    boot = %{began: now(), limit: limit, binary: binary, members: [], logged: []}
+    boot = %{began: now(), limit: limit, binary: binary, members: [], linked: nil, logged: []}
 
     case Trunkline.Agent.call(:start, max(limit, @start_limit)) do
       {:error, {:refused, mistake}} -> refuse(mistake)
@@ -58,11 +61,13 @@ defmodule Trunkline.Boot do
   # `members` are those that have held the boot. They stay while the agent restarts, or if it ends.
   defp hold(boot, standing) do
     boot = note(boot, standing)
+    boot = %{boot | linked: if(joined?(boot.members, step(standing)), do: boot.linked || now())}
     doubt_limit = max(boot.limit, @doubt_limit)
 
     cond do
       match?({:stopping, _}, :init.get_status()) -> :ok
-      step(standing) == :goes or joined?(boot.members, step(standing)) -> release(standing)
+      step(standing) == :goes -> release(standing)
+      boot.linked && now() >= boot.linked + @link_limit -> release(standing)
       boot.members == [] and now() >= boot.began + doubt_limit -> warn_of_limit(boot, standing, doubt_limit)
       true -> hold(boot, Standing.next(standing, @stop_check))
     end

@@ -4,11 +4,16 @@
 //! the node must not make another one meanwhile.
 
 use alloc::collections::{BTreeMap, BTreeSet};
+use core::time::Duration;
 
 use trunkline_proto::{Instant, NodeName};
 
 use super::{GaveUp, MnesiaWait, Scene, SourceFailure, later};
-use crate::healing::Database;
+use crate::healing::{Database, Hold};
+
+/// After a fault has held a boot, its link must last this long. The fault may end because the members
+/// stop one by one, and a stop is announced only after a second.
+const STEADY: Duration = Duration::from_secs(2);
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Members {
@@ -16,6 +21,12 @@ pub(super) struct Members {
     met: BTreeMap<NodeName, Option<Instant>>,
     /// `met` has no member, but peers that are beside one.
     is_hearsay: bool,
+    /// The nodes of their mesh to which the path is broken. They can't be asked, and may be members.
+    unreached: BTreeSet<NodeName>,
+    /// A fault has held the boot.
+    was_held: bool,
+    /// When the link to a member begins to count.
+    steady: Option<Instant>,
     given_up: BTreeSet<NodeName>,
     /// The node has joined the database, so its boot is held no more.
     has_joined: bool,
@@ -24,6 +35,7 @@ pub(super) struct Members {
 impl Members {
     pub(super) fn of(members: BTreeSet<NodeName>) -> Self {
         Self {
+            was_held: !members.is_empty(),
             met: members.into_iter().map(|it| (it, None)).collect(),
             ..Self::default()
         }
@@ -38,7 +50,8 @@ impl Members {
     }
 
     pub(super) fn due(&self) -> Option<Instant> {
-        self.met.values().copied().max().flatten()
+        self.steady
+            .or_else(|| self.met.values().copied().max().flatten())
     }
 
     pub(super) fn update(&mut self, scene: Scene<'_>, is_settled: bool) -> Option<MnesiaWait> {
@@ -50,28 +63,63 @@ impl Members {
             .clone()
             .for_each(|(peer, said)| self.meet(peer, *said));
 
-        let are_away = running.clone().next().is_none();
-        let is_linked = scene.joins.is_some_and(|it| it.is_linked_to_mnesia);
-        if !are_away {
-            self.met.values_mut().for_each(|until| *until = None);
-        } else if is_linked || scene.links().any(|it| self.met.contains_key(it)) {
+        let running = BTreeSet::from_iter(running.map(|(peer, _)| peer));
+        let mut holds = running.iter().filter_map(|peer| scene.hold(peer));
+        let hold = holds.find(|it| it.is_lasting()).cloned();
+        self.note_faults(scene, hold.as_ref(), running.is_empty());
+
+        let has_link = running.is_empty() && self.has_link(scene);
+        let wait = if self.was_held {
+            STEADY
+        } else {
+            Duration::ZERO
+        };
+        self.steady = has_link.then(|| self.steady.unwrap_or_else(|| later(scene.now, wait)));
+        let are_away = running.is_empty() && !has_link;
+        if self.steady.is_some_and(|it| it <= scene.now) {
             *self = Self {
-                has_joined: is_linked && is_settled,
+                has_joined: is_settled && scene.joins.is_some_and(|it| it.is_linked_to_mnesia),
                 ..Self::default()
             };
+        } else if !are_away {
+            self.met.values_mut().for_each(|until| *until = None);
         } else if !self.met.is_empty() {
             self.give_up_unlisted(scene);
         }
 
-        let running = running.map(|(peer, _)| peer);
-        let mut holds = running.clone().filter_map(|peer| scene.hold(peer));
-        let hold = holds.find(|it| it.is_lasting()).cloned();
-        let members = BTreeSet::from_iter(running.chain(self.met.keys()).cloned());
+        let members = running.into_iter().chain(self.met.keys());
+        let members = BTreeSet::from_iter(members.chain(&self.unreached).cloned());
         (!members.is_empty()).then_some(MnesiaWait {
             members,
             hold,
-            are_away,
+            // A new agent has not looked yet.
+            are_away: are_away && is_settled,
         })
+    }
+
+    fn note_faults(&mut self, scene: Scene<'_>, hold: Option<&Hold>, are_away: bool) {
+        let is_alone = scene.joins.is_none_or(|it| it.links.is_empty());
+        self.was_held |= hold.is_some() || are_away && is_alone && !self.met.is_empty();
+
+        let me = &scene.engine.me;
+        let other_end = hold
+            .and_then(Hold::path)
+            .and_then(|path| match path.ends() {
+                (one, other) | (other, one) if one == me => Some(other.clone()),
+                _ => None,
+            });
+        self.unreached.extend(other_end);
+        let is_unreached =
+            |it: &NodeName| scene.is_listed(it) && !scene.engine.links.contains_key(it);
+        self.unreached.retain(is_unreached);
+    }
+
+    /// Whether the node is linked to a member that doesn't stop.
+    fn has_link(&self, scene: Scene<'_>) -> bool {
+        let of_mnesia = scene.joins.filter(|it| it.is_linked_to_mnesia);
+        let of_mnesia = of_mnesia.into_iter().flat_map(|it| &it.links);
+        let met = scene.links().filter(|it| self.met.contains_key(*it));
+        (of_mnesia.chain(met)).any(|it| !scene.engine.stopping.contains(it))
     }
 
     fn meet(&mut self, peer: &NodeName, said: Database) {
@@ -92,7 +140,7 @@ impl Members {
         });
         let grace_end = later(scene.now, scene.engine.config.removal_grace);
         for (member, until) in &mut self.met {
-            let is_unlisted = has_list && !scene.is_listed(member);
+            let is_unlisted = has_list && self.unreached.is_empty() && !scene.is_listed(member);
             *until = is_unlisted.then(|| until.unwrap_or(grace_end));
         }
 

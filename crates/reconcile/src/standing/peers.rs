@@ -101,13 +101,17 @@ impl<'a> Scene<'a> {
         self.hold(peer).is_some_and(Hold::is_lasting)
     }
 
-    /// Whether a source lists this node. One that now says that there is no cluster doesn't, although
-    /// its last answer stands.
+    /// Whether a source lists this node. One that now says that there is no cluster, or that its list is
+    /// empty, doesn't, although its last answer stands.
     pub(super) fn is_listed(self, node: &NodeName) -> bool {
         let peer = self.engine.peers.get(node);
         let members = peer.into_iter().flat_map(|it| self.engine.members(it));
         let mut sources = members.flat_map(|it| it.presence.now());
-        sources.any(|id| !self.has_failed(id, SourceFailure::NoCluster))
+        let has_nodes = |id| {
+            self.sources()
+                .any(|(it, source)| it == id && source.holds > 0)
+        };
+        sources.any(|id| has_nodes(id) && !self.has_failed(id, SourceFailure::NoCluster))
     }
 
     pub(super) fn sources(self) -> impl Iterator<Item = (&'a SourceId, &'a Source)> {

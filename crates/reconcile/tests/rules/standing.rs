@@ -391,10 +391,16 @@ fn boot_remembers_the_members_of_mnesia() {
     #[rustfmt::skip]
     check(|| on_a_lan(CHILD), &beginning, &[
         ("the path stays broken",     &[After(600_000)], HELD),
-        ("it is repaired",            &[Up("a"), AWAY, Held("")], JOINED),
+        ("it is repaired",            &[Up("a"), AWAY, Held(""), After(2000)], JOINED),
+        ("the link is still new",     &[Up("a"), AWAY, Held(""), After(1900)], HELD),
+        ("the member was stopping",   &[Up("a"), AWAY, Held(""), LinkedToMnesia, After(900), Stops("a"), After(20_000)], HELD),
+        ("its link ends at once",     &[Up("a"), AWAY, Held(""), After(900), Down("a", "connection_closed"), Refused("a"), After(60_000)], HELD),
+        ("the unreached node is listed", &[Lists("abcdz"), Refused("z"), AWAY, Lists("bcdz"), After(600_000)], HELD),
+        ("and then unlisted too",     &[Lists("abcdz"), Refused("z"), AWAY, Lists("bcdz"), After(1000), Lists("bcd"), After(30_000)], GONE),
+        ("the list is empty",         &[AWAY, Lists(""), After(30_000)], GONE),
         ("the member restarts",       &[AWAY, After(600_000)], HELD),
         ("another node links",        &[AWAY, Up("d")], HELD),
-        ("another member links",      &[AWAY, Up("c"), LinkedToMnesia], JOINED),
+        ("another member links",      &[AWAY, Up("c"), LinkedToMnesia, After(2000)], JOINED),
         ("a second one is not linked", &[Up("a"), Say("c", Database::Mnesia)], HELD),
         ("the agent restarts",        &[AgentRestarts], "awaits_mnesia; waits held held; stands by"),
         ("and its source fails",      &[AgentRestarts, Fails(SourceFailure::Unknown), After(60_000)], HELD),
@@ -405,7 +411,7 @@ fn boot_remembers_the_members_of_mnesia() {
         ("DNS lacks the name",        &[AWAY, Fails(SourceFailure::NoCluster), After(30_000)], GONE),
         ("DNS fails",                 &[AWAY, Fails(SourceFailure::Unknown), After(60_000)], HELD),
         ("hearsay replaces no member", &[Say("d", Database::BesideMnesia), Up("d"), AWAY], HELD),
-        ("a member is lost later",    &[Up("a"), AWAY, LinkedToMnesia, Say("c", Database::Mnesia)], JOINED),
+        ("a member is lost later",    &[Up("a"), AWAY, LinkedToMnesia, After(2000), Say("c", Database::Mnesia)], JOINED),
     ]);
 
     let hearsay = [
@@ -417,8 +423,19 @@ fn boot_remembers_the_members_of_mnesia() {
     #[rustfmt::skip]
     check(|| on_a_lan(CHILD), &hearsay, &[
         ("a node beside Mnesia restarts", &[AWAY, After(60_000)], HELD),
-        ("it is linked",                  &[Up("d"), AWAY, Held("")], JOINED),
+        ("it is linked",                  &[Up("d"), AWAY, Held(""), After(2000)], JOINED),
     ]);
+
+    let boot: &[Event] = &[Lists("ab"), Say("a", Database::Mnesia), Up("a"), AWAY];
+    check(
+        || on_a_lan(CHILD),
+        &[],
+        &[(
+            "an ordinary boot doesn't wait for its link to last",
+            boot,
+            JOINED,
+        )],
+    );
 }
 
 #[test]
