@@ -216,6 +216,7 @@ const CLI: Layers = Layers {
         "fingerprint",
         "cookie_change",
         "other_image",
+        "outside",
         // The input of a verb.
         "app_config",
         "context",

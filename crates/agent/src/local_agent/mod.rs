@@ -41,6 +41,8 @@ pub struct LocalAgent {
     pub status: AgentStatus,
     /// Whether its first round of connects had ended when it sent the status.
     pub first_round_ended: bool,
+    /// The name of its node's place. Empty for an agent of the first release.
+    pub standing: String,
     /// The key `health` of its status.
     pub health: Health,
     /// The page's default port, if other nodes on this host may be pinned to it.
@@ -271,6 +273,7 @@ impl LocalAgent {
             node: full.status.node.name.parse().map_err(io::Error::other)?,
             status: full.status,
             first_round_ended: full.first_round_ended,
+            standing: full.standing,
             health: full.health,
             contested_port: full.contested_port,
             json: String::from_utf8_lossy(&body).into_owned(),

@@ -10,6 +10,7 @@ use trunkline_proto::NodeName;
 use crate::doctor::examination::Examination;
 use crate::doctor::finding::{Check, Finding, Status};
 use crate::doctor::report::{Report, Subject};
+use crate::outside;
 
 const ALARM: Check = Check("alarm");
 
@@ -42,6 +43,11 @@ pub(super) fn review(exam: &Examination, report: &mut Report) {
     for agent in &exam.agents {
         let findings = judge(&agent.node, &agent.health, report);
         report.add(Subject::Host, findings);
+        let effect = outside::effect(&agent.standing).map(|(code, text)| {
+            let cure = "repair what the other lines name, and the node joins by itself";
+            ALARM.warn(code, format!("{}: {text}", agent.node), cure)
+        });
+        report.add(Subject::Host, effect);
     }
 }
 

@@ -10,14 +10,20 @@ use crate::console::output::SyntaxFlag;
 const PLAIN: SyntaxFlag = SyntaxFlag { elixir: false };
 
 fn text(status: &AgentStatus, syntax: SyntaxFlag) -> String {
-    super::text::text(status, &Health::default(), None, syntax)
+    super::text::text(status, &Health::default(), "joined", None, syntax)
 }
 
 /// The text for these peers of one topology, without its sources.
 fn with_health(peers: &[Value], health: Value) -> String {
     let topologies = json!([topology("web", peers, json!({"sources": []}))]);
     let health = serde_json::from_value(with(json!(Health::default()), health)).unwrap();
-    super::text::text(&status(&topologies, json!({})), &health, None, PLAIN)
+    super::text::text(
+        &status(&topologies, json!({})),
+        &health,
+        "joined",
+        None,
+        PLAIN,
+    )
 }
 
 /// `object` with these further keys.
@@ -238,7 +244,7 @@ fn headline_has_the_links_of_a_node_whose_source_lists_no_peer() {
             ),
         ] {
             let status = status(&topologies, json!({"links": links}));
-            let said = super::text::text(&status, &health, None, PLAIN);
+            let said = super::text::text(&status, &health, "joined", None, PLAIN);
             let headline = format!("app@10.0.0.5: {start}{end}\n");
             assert!(said.starts_with(&headline), "{said}");
         }
@@ -325,4 +331,19 @@ fn draining_peers_are_no_problem_unless_a_person_is_needed() {
       b@h  connected for 4 s
       c@h  not connected, as planned · not_registered: why · last lost 9 s ago (planned)
     ");
+}
+
+#[test]
+fn node_outside_its_cluster_says_so_below_the_first_line() {
+    let status = status(&json!([]), json!({}));
+    let text = |standing| super::text::text(&status, &Health::default(), standing, None, PLAIN);
+    for standing in ["kept_out", "awaits_mnesia"] {
+        let text = text(standing);
+        let third = text.lines().nth(2).unwrap();
+        assert!(
+            third.starts_with(&format!("  {standing}: the node")),
+            "{text}"
+        );
+    }
+    assert!(!text("joined").contains("standing"));
 }

@@ -13,6 +13,7 @@ use super::link;
 use crate::console::output::{SyntaxFlag, counted, list, visible};
 use crate::cookie_change::CookieChange;
 use crate::other_image::Apart;
+use crate::outside;
 
 /// The most lines in a section. The others are counted.
 const MAX_LINES: usize = 20;
@@ -22,6 +23,7 @@ const OPEN_PORTS: &str = "open the distribution port and EPMD's (4369) between t
 pub(super) fn text(
     status: &AgentStatus,
     health: &Health,
+    standing: &str,
     change: Option<&CookieChange>,
     syntax: SyntaxFlag,
 ) -> String {
@@ -40,6 +42,8 @@ pub(super) fn text(
     here.sort_by_key(|peer| link::order(peer, health));
     away.sort_by_key(|peer| (urgency(peer), Reverse(peer.failures)));
 
+    let effect = outside::effect(standing).map(|(code, text)| format!("{code}: {text}"));
+    section(&mut out, "standing", Vec::from_iter(effect));
     let alarms = health.alarms.iter().map(alarm);
     section(&mut out, "alarms", columns(alarms.collect()));
     let unused = Vec::from_iter(health.unused_cookie.clone());
