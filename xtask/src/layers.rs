@@ -54,6 +54,7 @@ const NODE: Layers = Layers {
         "wakers",
         "target",
         "lifetime",
+        "panics",
         "program",
         "events",
         // Sockets, and what a connection needs.

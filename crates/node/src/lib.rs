@@ -87,6 +87,7 @@ mod mailbox;
 mod membership;
 mod message_limits;
 mod node;
+mod panics;
 mod peers;
 mod pending;
 pub mod pg;

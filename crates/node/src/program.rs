@@ -5,9 +5,11 @@ use std::pin::Pin;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
+use tokio::net::UnixDatagram;
 use tokio::runtime::Handle;
 
 use crate::lock::lock;
+use crate::panics;
 
 /// A process blocks when one poll takes longer than this. A peer's heartbeat waits as long.
 const BLOCKS: Duration = Duration::from_secs(1);
@@ -24,7 +26,22 @@ pub(crate) enum Program {
     /// The same, and one that blocks draws a warning.
     Timed(Arc<Warned>),
     /// They run on this runtime, and the node on another.
-    Apart(Handle),
+    Apart {
+        runtime: Handle,
+        /// Whether that runtime can poll a socket, and so may borrow a busy connection.
+        has_io: bool,
+    },
+}
+
+impl Program {
+    pub(crate) fn apart(runtime: Handle) -> Self {
+        // Tokio says only by a panic that a runtime lacks I/O.
+        let has_io = panics::succeeds(|| {
+            let _entered = runtime.enter();
+            UnixDatagram::unbound().is_ok()
+        });
+        Self::Apart { runtime, has_io }
+    }
 }
 
 /// What the log has named lately. Each entry has cost a thread a second, which bounds the list.

@@ -2,11 +2,13 @@ use trunkline_etf::atom;
 
 use super::*;
 
+const FIRST: Creation = Creation(1);
+
 /// The pause ends as soon as the sum is within the limit.
 #[tokio::test(start_paused = true)]
 async fn a_pause_ends_when_something_is_received() {
     let budget = Budget::new(100);
-    let account = budget.account(&atom!("a@h"));
+    let account = budget.account(&atom!("a@h"), FIRST);
     let first = account.charge(100);
     assert!(!account.is_over());
     let _second = account.charge(60);
@@ -23,7 +25,7 @@ async fn a_pause_ends_when_something_is_received() {
 /// Simulates a flood that no process receives. Returns how many bytes are queued after `time`.
 async fn grown(limit: usize, time: Duration) -> usize {
     let budget = Budget::new(limit);
-    let account = budget.account(&atom!("a@h"));
+    let account = budget.account(&atom!("a@h"), FIRST);
     let mut waits = vec![account.charge(limit + 1)];
     let begun = Instant::now();
     while begun.elapsed() < time {
@@ -47,7 +49,7 @@ async fn a_flood_slows_down_beyond_twice_the_limit() {
 #[tokio::test(start_paused = true)]
 async fn a_long_pause_gets_shorter_when_less_waits() {
     let budget = Budget::new(16_000);
-    let account = budget.account(&atom!("a@h"));
+    let account = budget.account(&atom!("a@h"), FIRST);
     let much = account.charge(60_000);
     let _little = account.charge(16_100);
     let begun = Instant::now();
@@ -63,7 +65,8 @@ async fn a_long_pause_gets_shorter_when_less_waits() {
 #[test]
 fn only_nodes_above_their_fair_share_are_throttled() {
     let budget = Budget::new(100);
-    let [flood, modest] = ["flood@h", "modest@h"].map(|it| budget.account(&Atom::new(it).unwrap()));
+    let [flood, modest] =
+        ["flood@h", "modest@h"].map(|it| budget.account(&Atom::new(it).unwrap(), FIRST));
     let small = modest.charge(50);
     let large = flood.charge(200);
     assert!(flood.is_over() && !modest.is_over());
@@ -77,7 +80,7 @@ fn only_nodes_above_their_fair_share_are_throttled() {
 #[test]
 fn a_node_that_is_gone_has_no_share() {
     let budget = Budget::new(100);
-    let [one, gone] = ["one@h", "gone@h"].map(|it| budget.account(&Atom::new(it).unwrap()));
+    let [one, gone] = ["one@h", "gone@h"].map(|it| budget.account(&Atom::new(it).unwrap(), FIRST));
     let _waits = one.charge(60);
     let much = gone.charge(50);
     assert!(one.is_over());
@@ -92,7 +95,8 @@ fn a_node_that_is_gone_has_no_share() {
 #[test]
 fn unfinished_messages_leave_less_for_the_others() {
     let budget = Budget::new(100);
-    let [one, other] = ["one@h", "other@h"].map(|it| budget.account(&Atom::new(it).unwrap()));
+    let [one, other] =
+        ["one@h", "other@h"].map(|it| budget.account(&Atom::new(it).unwrap(), FIRST));
     let _waits = other.charge(60);
     let mut unfinished = one.unfinished();
     assert!(!other.is_over());
@@ -108,9 +112,21 @@ fn unfinished_messages_leave_less_for_the_others() {
 fn a_node_that_connects_again_has_its_account_again() {
     let budget = Budget::new(100);
     let node = atom!("flood@h");
-    let waits = budget.account(&node).charge(150);
-    assert!(budget.account(&node).is_over());
+    let waits = budget.account(&node, FIRST).charge(150);
+    assert!(budget.account(&node, FIRST).is_over());
     drop(waits);
     assert_eq!(budget.used.load(Ordering::Relaxed), 0);
     assert!(lock(&budget.accounts).is_empty());
+}
+
+#[test]
+fn restarted_node_has_no_debt_and_a_smaller_share() {
+    let budget = Budget::new(100);
+    let node = atom!("flood@h");
+    let _waits = budget.account(&node, FIRST).charge(150);
+    let restarted = budget.account(&node, Creation(2));
+    let mut sent = restarted.charge(50);
+    assert!(!restarted.is_over());
+    sent.set(51);
+    assert!(restarted.is_over());
 }

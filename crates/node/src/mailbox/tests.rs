@@ -10,7 +10,7 @@ fn raw(len: usize) -> RawTerm {
 }
 
 fn account(budget: &Arc<Budget>, node: &str) -> Arc<Account> {
-    budget.account(&Atom::new(node).unwrap())
+    budget.account(&Atom::new(node).unwrap(), trunkline_proto::Creation(1))
 }
 
 /// Pops all messages. Returns the length of each binary, 0 for any other term, and 1 for a signal.

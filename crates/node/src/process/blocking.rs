@@ -3,7 +3,7 @@
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 
 use super::Process;
-use super::spawn::PLACE;
+use crate::panics::PLACE;
 
 impl Process {
     /// Runs `work` with `spawn_blocking`. A panic continues in the caller, and keeps its place.

@@ -1,11 +1,10 @@
 //! Running futures as processes.
 
 use std::any::Any;
-use std::cell::Cell;
 use std::mem;
-use std::panic::{self, AssertUnwindSafe, PanicHookInfo, catch_unwind};
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::pin::pin;
-use std::sync::{Arc, Once};
+use std::sync::Arc;
 
 use futures_util::FutureExt as _;
 use futures_util::future::{AbortHandle, AbortRegistration, Abortable, Aborted};
@@ -15,6 +14,7 @@ use trunkline_etf::{Atom, Pid, Reference, Term, atom};
 
 use super::{ExitReason, Process};
 use crate::Node;
+use crate::panics::{PLACE, note_panics};
 use crate::process_table::Inner;
 use crate::program::Program;
 use crate::router::Router;
@@ -242,8 +242,10 @@ impl Task {
                 };
                 let (run, life) = (run.instrument(span), &router.life);
                 match &router.settings.program {
-                    Program::Apart(_) if is_built_in => life.processes.spawn_on(run, &life.runtime),
-                    Program::Apart(runtime) => life.processes.spawn_on(run, runtime),
+                    Program::Apart { .. } if is_built_in => {
+                        life.processes.spawn_on(run, &life.runtime)
+                    }
+                    Program::Apart { runtime, .. } => life.processes.spawn_on(run, runtime),
                     _ => life.processes.spawn(run),
                 };
             }
@@ -294,24 +296,6 @@ pub(crate) fn panicked(router: &Router, inner: &Inner, panic: &(dyn Any + Send))
     router.report_crash(inner, &format!("a process panicked: {text} · at {at}"));
     let place = place.map_or_else(|| atom!("undefined").into(), |place| Term::from(&*place));
     Term::tuple([atom!("panic").into(), Term::from(text), place])
-}
-
-thread_local! {
-    /// Where this thread panicked last.
-    pub(super) static PLACE: Cell<Option<String>> = const { Cell::new(None) };
-}
-
-/// The place of a panic is known to the hook only. The hook that was there does what it did: it is
-/// the program's, and has the backtrace.
-fn note_panics() {
-    static ONCE: Once = Once::new();
-    ONCE.call_once(|| {
-        let others = panic::take_hook();
-        panic::set_hook(Box::new(move |info: &PanicHookInfo<'_>| {
-            PLACE.set(info.location().map(ToString::to_string));
-            others(info);
-        }));
-    });
 }
 
 #[cfg(test)]

@@ -11,6 +11,7 @@ mod dialling;
 mod examples;
 mod exit_signals;
 mod incoming_handshakes;
+mod lending;
 mod links_and_monitors;
 mod mailbox_limit;
 mod names_and_aliases;

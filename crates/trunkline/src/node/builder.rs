@@ -231,7 +231,7 @@ impl<C> NodeBuilder<C> {
         self
     }
 
-    /// Drops a listed peer when neither it nor its host has answered any member for this time. It
+    /// Drops a visible peer when neither it nor its host has answered any member for this time. It
     /// must be at least 2 s. Default: off, so that such a peer stays for the tick time.
     ///
     /// Choose twice the network's longest outage, 10 s for most: a host that was only cut off is
@@ -259,7 +259,8 @@ impl<C> NodeBuilder<C> {
     }
 
     /// How many bytes of messages from other nodes may wait in all mailboxes together. Above it,
-    /// the peers that send the most are throttled. One decoded message may also take that much.
+    /// the peers that send the most are throttled, so a flood [passes it slowly](crate::guide::operating#limits).
+    /// One decoded message may also take that much.
     /// Default: 1 GiB.
     pub const fn max_mailboxes(mut self, bytes: usize) -> Self {
         self.settings.max_mailboxes = Some(bytes);
@@ -267,7 +268,7 @@ impl<C> NodeBuilder<C> {
     }
 
     /// How many calls of exported functions may run at once. Further ones fail with
-    /// `system_limit`. Further casts run while they fit into three quarters of
+    /// `system_limit`. Casts don't count: they run while they fit into three quarters of
     /// [`max_mailboxes`](Self::max_mailboxes). Default: 10,000.
     pub const fn max_calls(mut self, calls: usize) -> Self {
         self.settings.max_calls = Some(calls);

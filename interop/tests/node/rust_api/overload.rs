@@ -67,7 +67,7 @@ pub(crate) async fn burst_of_casts_runs_whole(app: &App) {
         }
     });
     node.connect(&app.name).await.unwrap();
-    // Three times `max_calls`. None can end before the last has arrived.
+    // Three times `max_calls`, which casts ignore. None can end before the last has arrived.
     app.run(
         r#"burst = :"burst@127.0.0.1"
         for _ <- 1..30_000, do: :erpc.cast(burst, :test, :count, [])

@@ -100,7 +100,7 @@ async fn failover_spreads_calls_and_retries_after_system_limit_but_not_after_noc
     }
     app.until("length(:pg.get_members(:services, :test)) == 3");
     app.run(
-        r#":erpc.cast(:"full@127.0.0.1", :test, :hold, [])
+        r#":erpc.send_request(:"full@127.0.0.1", :test, :hold, [])
         {:erpc, :system_limit} = Counter.failure(fn -> :erpc.call(:"full@127.0.0.1", :test, :name, []) end)
         names = for _ <- 1..60, uniq: true, do: Failover.call(:test, :test, :name, [], 60_000)
         ["one", "two"] = Enum.sort(names)

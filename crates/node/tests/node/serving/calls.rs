@@ -5,7 +5,7 @@ use std::sync::Arc;
 use trunkline_etf::{Term, atom, term};
 use trunkline_node::{Exception, Message, Node, RpcError, Typed};
 
-use crate::support::{LIMIT, connect, exit_of, next, node, pair, trapping};
+use crate::support::{LIMIT, connect, next, node, pair, trapping, until};
 
 async fn call(from: &Node, to: &Node, function: &str) -> Result<Term, RpcError> {
     from.erpc(to.name(), "m", function, vec![term!(1)], LIMIT)
@@ -50,15 +50,16 @@ async fn calls_above_the_limit_fail_until_one_ends() {
     let (one, two) = (node("one@127.0.0.1").await, node("two@127.0.0.1").await);
     connect(&one, &two).await;
     two.export("m", "wait", async |_, mut process| {
+        process.register(&atom!("waiter"));
         Ok(next(&mut process).await.into_term())
     });
     two.export("m", "f", async |_, _| Ok(term!(ok)));
     two.set_max_calls(1);
-    let mut me = trapping(&one);
-    let pid = me
-        .spawn_link_at(two.name(), "m", "wait", vec![])
-        .await
-        .unwrap();
+    let mut waits = Box::pin(call(&one, &two, "wait"));
+    tokio::select! {
+        answer = &mut waits => panic!("{answer:?}"),
+        () = until("the call runs", || two.whereis(&atom!("waiter")).is_some()) => {}
+    }
     assert_eq!(
         call(&one, &two, "f").await,
         Err(RpcError::Refused(atom!("system_limit")))
@@ -69,8 +70,9 @@ async fn calls_above_the_limit_fail_until_one_ends() {
         LIMIT,
     );
     assert_eq!(by_rex.await, Ok(term!({badrpc, {EXIT, system_limit}})));
-    me.send(&pid, term!(go)).await.unwrap();
-    assert_eq!(exit_of(&mut me, &pid).await, term!(normal));
+    let waiter = two.whereis(&atom!("waiter")).unwrap();
+    one.process().send(&waiter, term!(go)).await.unwrap();
+    assert_eq!(waits.await, Ok(term!(go)));
     assert_eq!(call(&one, &two, "f").await, Ok(term!(ok)));
 }
 
