@@ -144,7 +144,10 @@ impl Shared {
                 "a database is shared, and that machine has not stopped",
             ),
             (departures.keeps, "it should keep unlisted nodes"),
-            (!departures.knows(peer), "no source has listed that node"),
+            (
+                self.dead_after.is_none() && !departures.knows(peer),
+                "no source has listed that node",
+            ),
             (
                 self.dead_after.is_none() && departures.lists_all(),
                 "every host is listed",
