@@ -6,6 +6,7 @@ mod connect;
 mod doctor;
 mod epmd;
 mod firewall;
+mod full_mailboxes;
 mod import;
 mod laptop;
 mod link_health;

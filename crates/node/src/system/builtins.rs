@@ -44,6 +44,7 @@ pub(super) fn call(router: &Router, call: &Call) -> Outcome {
             _ => Term::float(settings.tick_time.as_secs_f64()),
         },
         (["trunkline", "follows_tick_time"], []) => Some(settings.follow_tick_time.into()),
+        (["trunkline", "full_mailboxes"], []) => Some(Term::list(full_mailboxes(router))),
         (["trunkline", "certificates"], []) => {
             let held = settings.route.tls.as_ref().and_then(Tls::held);
             held.map(|held| Held::to_term(&held))
@@ -53,6 +54,22 @@ pub(super) fn call(router: &Router, call: &Call) -> Outcome {
     };
 
     value.ok_or_else(|| Exception::Error(term!(badarg)))
+}
+
+/// `{What, Fix}` for `doctor`, while the node throttles a peer.
+fn full_mailboxes(router: &Router) -> Option<Term> {
+    let connections = router.connections();
+    let throttled = connections.iter().filter(|it| it.account.is_over());
+    let most = throttled.max_by_key(|it| it.account.held())?;
+    let what = format!(
+        "its mailboxes are full, so it throttles {}: {} bytes are queued, and the limit is {}",
+        most.info.peer,
+        router.budget.used(),
+        router.budget.limit()
+    );
+    let fix = "slow down the sender or speed up the receiving process, and restart this Rust node if that is stuck: \
+               calls and global wait behind the queued messages";
+    Some(term!({(what.as_str()), (fix)}))
 }
 
 /// `erlang:nodes/1`. `None`: a kind is invalid.

@@ -39,6 +39,8 @@ const CHECKS: &[Row] = &[
     Row::Ask(|exam| mnesia::check(exam).boxed_local()),
     Row::Ask(|exam| certificates::check(exam).boxed_local()),
     Row::Sources(sources::check),
+    Row::Review(programs::review),
+    Row::Review(silent_host::review),
     Row::Review(broken_paths::review),
     Row::Review(contested_port::review),
 ];

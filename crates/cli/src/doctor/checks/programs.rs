@@ -1,5 +1,5 @@
-//! What each member reports about its own program: Rust code that is stuck, or an Elixir singleton
-//! that fails. Its node still answers, and has logged the same words.
+//! What each member reports about its own program: Rust code that is stuck or has full mailboxes, or
+//! an Elixir singleton that fails. Its node still answers, and has logged the same.
 
 use std::time::Duration;
 
@@ -9,12 +9,14 @@ use trunkline_etf::Term;
 use trunkline_node::RpcError;
 use trunkline_proto::NodeName;
 
+use super::global::GLOBAL;
 use super::members::MEMBERS;
 use crate::console::output::visible;
 use crate::doctor::cluster::AT_ONCE;
 use crate::doctor::examination::Examination;
-use crate::doctor::finding::Finding;
+use crate::doctor::finding::{Finding, Status};
 use crate::doctor::member::{Kind, Member};
+use crate::doctor::report::{Report, Subject};
 
 /// At most this many singletons of one node get a line.
 const LINES: usize = 10;
@@ -34,6 +36,13 @@ const STUCK: Question = Question {
     whether: "its program is stuck",
 };
 
+const FULL_MAILBOXES: Question = Question {
+    module: "trunkline",
+    function: "full_mailboxes",
+    code: "mailboxes_full",
+    whether: "its mailboxes are full",
+};
+
 const SINGLETON_FAILS: Question = Question {
     module: "Elixir.Trunkline.Singleton.Alarm",
     function: "all",
@@ -44,7 +53,7 @@ const SINGLETON_FAILS: Question = Question {
 pub(super) async fn check(exam: &Examination) -> Vec<Finding> {
     let cluster = &exam.cluster;
     let members = cluster.members.iter();
-    let asked = members.filter_map(|(node, it)| Some((node, question(it)?)));
+    let asked = members.flat_map(|(node, it)| questions(it).iter().map(move |it| (node, it)));
     let answers = stream::iter(asked).map(|(node, it)| async move {
         let ask = async |route: Route<'_>| route.call(it.module, it.function, vec![]).await;
         findings(node, it, cluster.ask(node, Duration::ZERO, ask).await)
@@ -52,12 +61,29 @@ pub(super) async fn check(exam: &Examination) -> Vec<Finding> {
     answers.buffered(AT_ONCE).concat().await
 }
 
+/// `global` waits for a throttled link, so the nodes that its findings name are not at fault.
+pub(super) fn review(_: &Examination, report: &mut Report) {
+    let Some(findings) = report.findings.get_mut(&Subject::Cluster) else {
+        return;
+    };
+    if findings
+        .iter()
+        .any(|it| it.code == Some(FULL_MAILBOXES.code))
+    {
+        let waits = findings.iter_mut().filter(|it| it.check == GLOBAL);
+        for finding in waits.filter(|it| it.status == Status::Failed) {
+            finding.cure = Some("see the Rust node whose mailboxes are full".to_owned());
+            finding.is_effect = true;
+        }
+    }
+}
+
 /// A call of a module that isn't loaded would wait for the node's code server.
-fn question(member: &Member) -> Option<&'static Question> {
+fn questions(member: &Member) -> &'static [Question] {
     match &member.kind {
-        Kind::Rust(_) => Some(&STUCK),
-        Kind::Beam(it) if it.has_singleton_alarms && !it.is_stopping => Some(&SINGLETON_FAILS),
-        _ => None,
+        Kind::Rust(_) => &[STUCK, FULL_MAILBOXES],
+        Kind::Beam(it) if it.has_singleton_alarms && !it.is_stopping => &[SINGLETON_FAILS],
+        _ => &[],
     }
 }
 

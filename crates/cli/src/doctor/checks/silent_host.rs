@@ -6,11 +6,14 @@ use trunkline_agent::status::duration;
 use trunkline_cluster::health::LinkState;
 use trunkline_proto::NodeName;
 
+use super::members::MEMBERS;
 use super::{advice, balancer, broken_paths, other_host};
+use crate::console::output::list;
 use crate::doctor::examination::Examination;
 use crate::doctor::finding::Finding;
 use crate::doctor::links::Survey;
 use crate::doctor::links::verdict::{Kind, Silence};
+use crate::doctor::report::{Report, Subject};
 
 /// A link that is only slow has an acknowledgement within this time.
 const OLD_ACK_MS: u64 = 5_000;
@@ -52,6 +55,27 @@ pub(super) fn members(survey: &Survey) -> Vec<&NodeName> {
     silent
         .filter(|it| of_survey(it, survey).is_some())
         .collect()
+}
+
+/// Adds the fix for a silent member that no source lists to the findings about it.
+pub(super) fn review(exam: &Examination, report: &mut Report) {
+    let mut unlisted = members(&exam.survey);
+    unlisted.retain(|it| exam.sources.is_complete() && !exam.sources.all.contains(*it));
+    if unlisted.is_empty() {
+        return;
+    }
+    let advice = format!(
+        "; no source lists {}: list it, and the agents drop it when its host is deleted",
+        list(unlisted)
+    );
+    let findings = report
+        .findings
+        .get_mut(&Subject::Cluster)
+        .into_iter()
+        .flatten();
+    for finding in findings.filter(|it| it.check == MEMBERS && it.code == Some("no_answer")) {
+        finding.cure.get_or_insert_default().push_str(&advice);
+    }
 }
 
 #[derive(Debug, PartialEq)]

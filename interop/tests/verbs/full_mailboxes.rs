@@ -1,0 +1,55 @@
+//! `doctor` and `global` beside a Rust node that a BEAM node floods.
+
+use std::time::Duration;
+
+use anyhow::Result;
+use tokio::runtime::Runtime;
+use trunkline::{Node, atom};
+use trunkline_interop::otp::{Epmd, Otp};
+use trunkline_interop::verb::Desk;
+use trunkline_interop::wait;
+
+const COOKIE: &str = "monster-of-the-test";
+const PATIENCE: Duration = Duration::from_secs(120);
+
+const FLOOD: &str =
+    "spawn(fun F() -> {unread, 'img@127.0.0.1'} ! binary:copy(<<7>>, 100000), F() end), ok";
+
+#[test]
+fn doctor_names_the_full_rust_node_and_a_restarted_sender_is_not_throttled() -> Result<()> {
+    let (epmd, runtime) = (Epmd::start()?, Runtime::new()?);
+    let desk = Desk::new(&epmd, COOKIE)?;
+    let rust = Node::builder("img@127.0.0.1")
+        .cookie(COOKIE)
+        .epmd_port(epmd.port);
+    let rust = runtime.block_on(rust.max_mailboxes(1 << 20).start())?;
+    let unread = rust.process();
+    assert!(unread.register(&atom!("unread")));
+    let start = |name| -> Result<Otp> {
+        let node = Otp::start(&epmd, name, COOKIE, &[])?;
+        node.eval("true = net_kernel:connect_node('img@127.0.0.1'), global:sync()")?;
+        Ok(node)
+    };
+    let (other, sender) = (start("a@127.0.0.1")?, start("b@127.0.0.1")?);
+
+    sender.eval(FLOOD)?;
+    wait::until("a long pause", PATIENCE, || {
+        (unread.waiting() > 24).then_some(())
+    });
+    other.eval("spawn(fun() -> global:register_name(early, self()) end), ok")?;
+    sender.eval("spawn(fun() -> global:register_name(late, self()) end), ok")?;
+    for entry in ["a@127.0.0.1", "b@127.0.0.1"] {
+        let said = desk.say(&["doctor", entry])?;
+        let is_named = said
+            .out
+            .contains("img@127.0.0.1: its mailboxes are full, so it throttles b@127.0.0.1");
+        assert!(said.code == 1 && is_named, "{}", said.out);
+        assert!(!said.out.contains("restart that node"), "{}", said.out);
+        println!("{}", said.out);
+    }
+
+    drop(sender);
+    let sender = wait::until("the name is free", PATIENCE, || start("b@127.0.0.1").ok());
+    assert_eq!(sender.eval("global:register_name(again, self())")?, "yes");
+    Ok(())
+}
