@@ -5,11 +5,12 @@ use std::process::Command;
 use anyhow::Result;
 
 use crate::run::{report_not_run, root, shown};
-use crate::{rules, setup};
+use crate::{public_types, rules, setup};
 
 /// Runs every check and stops at the first failure.
 pub(crate) fn run() -> Result<()> {
     rules::run()?;
+    public_types::run()?;
     let missing = setup::conda(Some("lint"))?;
     if missing.is_empty() {
         shown(&mut linter("actionlint"))?;

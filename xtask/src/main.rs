@@ -12,6 +12,7 @@ mod long_tier;
 mod otp;
 mod pauses;
 mod platforms;
+mod public_types;
 mod release;
 mod reliability;
 mod rules;

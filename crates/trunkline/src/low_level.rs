@@ -4,9 +4,14 @@
 use std::collections::BTreeMap;
 
 pub use trunkline_cluster::{ClusterStatus, Joins};
+pub use trunkline_discovery::Usage;
 pub use trunkline_node as core_node;
 use trunkline_proto::NodeName;
-use trunkline_reconcile::healing::Hold;
+pub use trunkline_reconcile::evidence::{Kind, Labels, SourceId, TopologyId, Unknown};
+pub use trunkline_reconcile::healing::{Hold, Path, Refusal};
+pub use trunkline_reconcile::{
+    Alarm, Membership, PeerState, PeerStatus, SourceStatus, Status, TopologyStatus, Verdict,
+};
 
 /// Discovery and joins of a node, from [`Node::cluster`](crate::Node::cluster). A cheap handle.
 #[derive(Clone, Debug)]
