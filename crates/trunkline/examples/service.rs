@@ -50,9 +50,12 @@ async fn health(State((node, counter)): App) -> StatusCode {
     }
 }
 
-fn topology() -> Result<Topology> {
+fn topology(node: &Node) -> Result<Topology> {
     if env::var_os("FLY_APP_NAME").is_some() {
         return Ok(Topology::new("fly").option("node_basename", "learn"));
+    }
+    if node.name().host() == "127.0.0.1" {
+        return Ok(Topology::nodes([node.name().as_str()]));
     }
     let token = env::var("DIGITALOCEAN_TOKEN").context("DIGITALOCEAN_TOKEN is not set")?;
     let droplets = Topology::new("digitalocean").option("tag_name", "web");
@@ -79,7 +82,7 @@ async fn main() -> Result<()> {
 
     // Bind before the join: peers dial only a node that passes the health check. Requests wait until `serve`.
     let listener = TcpListener::bind("[::]:8080").await?;
-    node.join(topology()?).await?;
+    node.join(topology(&node)?).await?;
     let counter = node.singleton("counter", Restart::default(), Counter::default);
     let peers = async |State((node, _)): App| Json(node.list());
     let app = Router::new()

@@ -28,6 +28,7 @@ mod release_with_package;
 mod release_without_epmd;
 mod release_without_step;
 mod releases;
+mod rust_guide;
 mod secrets;
 mod sources;
 mod static_binary;

@@ -111,7 +111,8 @@ fn dockerfiles_are_valid_and_start_the_release() {
             }
             let words: Vec<String> = serde_json::from_str(rest)
                 .unwrap_or_else(|error| panic!("{}: {line}: {error}", block.place));
-            let spaced = words.iter().any(|word| word.contains(' '));
+            let is_script = words.starts_with(&["sh", "-c"].map(String::from)) && words.len() == 3;
+            let spaced = !is_script && words.iter().any(|word| word.contains(' '));
             assert!(!spaced, "{}: {line}: one word for each string", block.place);
             // `interop/tests/packaging/docker_guide.rs` runs the image of the Docker guide.
             if guide == "fly" && words[0] == "trunkline" {

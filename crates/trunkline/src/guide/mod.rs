@@ -53,7 +53,7 @@ pub mod terms {
 
 pub mod serving {
     //! [blocking]: super::operating#code-that-blocks
-    //! [guide]: super#export-a-function
+    //! [guide]: super
     //!
     #![doc = include_str!("serving.md")]
 }

@@ -45,13 +45,6 @@ fn services_that_dns_lists_late_have_one_singleton() -> Result<()> {
 
 #[test]
 fn guides_example_joins_both_images_of_an_app_without_a_warning() -> Result<()> {
-    let guide = include_str!("../../../../docs/guides/rust.md");
-    let (_, section) = guide
-        .split_once("## Join the cluster\n\n```rust\n")
-        .unwrap();
-    let (code, _) = section.split_once("```").unwrap();
-    assert!(include_str!("../../../../crates/trunkline/examples/join.rs").contains(code));
-
     let app = |name| App {
         name,
         ..App::hello()
@@ -59,16 +52,18 @@ fn guides_example_joins_both_images_of_an_app_without_a_warning() -> Result<()> 
     let mut fly = Fly::new(Settings::default())?;
     fly.create(1, &app("shop"))?;
     fly.create(2, &app("shop").with_release("01J7Q5W8XC"))?;
-    fly.create(3, &app("prices"))?;
+    fly.create(3, &app("img"))?;
     fly.start(&[1, 2])?;
 
     let took = Took::new("the service joins");
-    let service = start(&fly, 3, "join")?;
-    let log = wait::until("the first round", PATIENCE, || {
-        Some(wait::seen(service.output())).filter(|it| it.contains("the node has"))
-    });
+    let service = start(&fly, 3, "img")?;
+    for n in [1, 2] {
+        wait::until("the service is linked", PATIENCE, || {
+            let visible = wait::seen(fly.member(n).visible());
+            visible.contains(&fly.machine(3).node()).then_some(())
+        });
+    }
     drop(took);
-    assert!(log.contains("the node has 2 peers"), "{log}");
 
     for (n, other) in [(1, 2), (2, 1)] {
         wait::until("the images are linked", PATIENCE, || {
