@@ -132,4 +132,4 @@ pub use system::{Queue, Turn};
 pub use target::Target;
 #[doc(hidden)]
 pub use trunkline_tls::chain;
-pub use trunkline_tls::{Tls, TlsBuilder, TlsError};
+pub use trunkline_tls::{Names, Tls, TlsBuilder, TlsError};

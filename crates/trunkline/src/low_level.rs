@@ -4,9 +4,14 @@
 use std::collections::BTreeMap;
 
 pub use trunkline_cluster::{ClusterStatus, Joins};
-pub use trunkline_discovery::Usage;
+pub use trunkline_discovery::{Quota, Usage};
 pub use trunkline_node as core_node;
+pub use trunkline_node::{Names, TlsBuilder, TlsError};
 use trunkline_proto::NodeName;
+pub use trunkline_proto::control::PidOrName;
+pub use trunkline_proto::{
+    Basename, CookieError, Creation, FileLimit, NameError, NameForm, Step, TlsFault,
+};
 pub use trunkline_reconcile::evidence::{Kind, Labels, SourceId, TopologyId, Unknown};
 pub use trunkline_reconcile::healing::{Hold, Path, Refusal};
 pub use trunkline_reconcile::{
