@@ -67,7 +67,7 @@ defmodule Trunkline.Boot do
     cond do
       match?({:stopping, _}, :init.get_status()) -> :ok
       step(standing) == :goes -> release(standing)
-      boot.linked && now() >= boot.linked + @link_limit -> release(standing)
+      boot.linked && now() >= boot.linked + @link_limit -> release_unless_stopping(boot, standing)
       boot.members == [] and now() >= boot.began + doubt_limit -> warn_of_limit(boot, standing, doubt_limit)
       true -> hold(boot, Standing.next(standing, @stop_check))
     end
@@ -77,6 +77,15 @@ defmodule Trunkline.Boot do
   defp joined?([], _step), do: false
   defp joined?(members, :held), do: members -- links() == []
   defp joined?(members, _step), do: members -- links() != members
+
+  defp release_unless_stopping(boot, standing) do
+    members = Enum.filter(Node.list(), &(Atom.to_string(&1) in boot.members))
+    answers = :erpc.multicall(members, :init, :get_status, [], @link_limit)
+
+    if Enum.any?(answers, &match?({:ok, {status, _}} when status != :stopping, &1)),
+      do: release(standing),
+      else: hold(%{boot | linked: nil}, Standing.next(standing, @stop_check))
+  end
 
   defp release(standing) do
     warn_of_loss(standing)

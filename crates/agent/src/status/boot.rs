@@ -50,7 +50,7 @@ impl BootStatus {
                         "no member that it has met answers ({})",
                         list(&wait.members)
                     );
-                    (cause, "start one of them, or take all off the list")
+                    (cause, "start one of them, or repair the path to it; if all are gone for good, take them off the list")
                 });
                 let held = wait.hold.map(|it| (it.to_string(), it.fix()));
                 (BootStep::Held, held.or(away))

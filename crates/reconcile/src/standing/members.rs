@@ -42,7 +42,7 @@ impl Members {
     }
 
     pub(super) fn remembered(&self) -> impl Iterator<Item = &NodeName> {
-        self.met.keys()
+        self.met.keys().chain(&self.unreached)
     }
 
     pub(super) fn gave_up(&self) -> Option<GaveUp> {
@@ -87,8 +87,7 @@ impl Members {
             self.give_up_unlisted(scene);
         }
 
-        let members = running.into_iter().chain(self.met.keys());
-        let members = BTreeSet::from_iter(members.chain(&self.unreached).cloned());
+        let members = BTreeSet::from_iter(running.into_iter().chain(self.remembered()).cloned());
         (!members.is_empty()).then_some(MnesiaWait {
             members,
             hold,
@@ -109,9 +108,8 @@ impl Members {
                 _ => None,
             });
         self.unreached.extend(other_end);
-        let is_unreached =
-            |it: &NodeName| scene.is_listed(it) && !scene.engine.links.contains_key(it);
-        self.unreached.retain(is_unreached);
+        self.unreached
+            .retain(|it| !scene.engine.links.contains_key(it));
     }
 
     /// Whether the node is linked to a member that doesn't stop.
@@ -139,14 +137,16 @@ impl Members {
             source.answered.is_some() || scene.has_failed(id, SourceFailure::NoCluster)
         });
         let grace_end = later(scene.now, scene.engine.config.removal_grace);
+        let may_give_up = has_list && !self.unreached.iter().any(|it| scene.is_listed(it));
         for (member, until) in &mut self.met {
-            let is_unlisted = has_list && self.unreached.is_empty() && !scene.is_listed(member);
+            let is_unlisted = may_give_up && !scene.is_listed(member);
             *until = is_unlisted.then(|| until.unwrap_or(grace_end));
         }
 
         let is_gone = |until: &Option<Instant>| until.is_some_and(|it| it <= scene.now);
         if self.met.values().all(is_gone) {
             self.given_up = core::mem::take(&mut self.met).into_keys().collect();
+            self.unreached.clear();
         }
     }
 }

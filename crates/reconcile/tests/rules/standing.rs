@@ -397,6 +397,8 @@ fn boot_remembers_the_members_of_mnesia() {
         ("its link ends at once",     &[Up("a"), AWAY, Held(""), After(900), Down("a", "connection_closed"), Refused("a"), After(60_000)], HELD),
         ("the unreached node is listed", &[Lists("abcdz"), Refused("z"), AWAY, Lists("bcdz"), After(600_000)], HELD),
         ("and then unlisted too",     &[Lists("abcdz"), Refused("z"), AWAY, Lists("bcdz"), After(1000), Lists("bcd"), After(30_000)], GONE),
+        ("a gap in its listing",      &[Lists("abcdz"), Refused("z"), AWAY, Lists("bcd"), After(3000), Lists("bcdz"), After(600_000)], HELD),
+        ("a new agent knows it too",  &[AgentRestarts, Lists("bz"), Refused("z"), After(600_000)], HELD),
         ("the list is empty",         &[AWAY, Lists(""), After(30_000)], GONE),
         ("the member restarts",       &[AWAY, After(600_000)], HELD),
         ("another node links",        &[AWAY, Up("d")], HELD),
