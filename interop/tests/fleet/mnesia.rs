@@ -123,6 +123,24 @@ fn held_boot_outlasts_a_members_restart_and_a_killed_agent() -> Result<()> {
     kill_agent_of_held_boot(&fleet)
 }
 
+/// The newcomer links to the last member while that one shuts down, and then loses its agent.
+#[test]
+#[ignore = "the long tier: cargo xtask test --all repeats"]
+fn held_boot_outlasts_members_that_stop_in_turn() -> Result<()> {
+    const STOP_SLOWLY: &str = "{top, _} = :application_master.get_child(:application_controller.get_master(:mnesia_app))
+        work = fn -> Process.flag(:trap_exit, true); receive(do: (_ -> Process.sleep(10_000))) end
+        Supervisor.start_child(top, %{id: :slow, shutdown: 60_000, start: {Task, :start_link, [work]}})
+        System.stop()";
+    let mut fleet = fleet_with_held_boot(&[Shared, Shared])?;
+    fleet.eval(1, &STOP_SLOWLY.replace('\n', ";"))?;
+    fleet.stop(2)?;
+    fleet.until_logged(3, &format!("connected · {}", name(1)));
+    fleet.signal_agent(3, Signal::KILL)?;
+    fleet.until_ended(1)?;
+    fleet.never_logs(3, BOOTED, PAST_AWAIT);
+    Ok(())
+}
+
 #[test]
 #[ignore = "the long tier: cargo xtask test --all repeats"]
 fn held_boot_outlasts_a_killed_agent() -> Result<()> {
