@@ -167,7 +167,7 @@ fn held_boot_goes_on_when_the_members_have_left_the_list() -> Result<()> {
     // Half of `removal_grace`.
     fleet.never_logs(4, BOOTED, Duration::from_secs(15));
     fleet.until_booted(4);
-    let warning = fleet.until_logged(4, "no longer listed");
+    let warning = fleet.until_logged(4, "Mnesia are no longer listed");
     assert!(warning.contains("[warning]"), "{warning}");
     fleet.audit()
 }
