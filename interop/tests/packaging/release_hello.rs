@@ -25,7 +25,7 @@ pub(crate) const BUILDING: &str = "docs/building.md";
 
 pub(crate) const INSTALL: &str = "docs/install.md";
 
-pub(crate) const GUIDE: &str = "docs/guides/moving-from-dns_cluster.md";
+pub(crate) const GUIDE: &str = "docs/guides/moving.md";
 
 const DNS_CLUSTER: &str =
     "{DNSCluster, query: Application.get_env(:hello, :dns_cluster_query) || :ignore}";

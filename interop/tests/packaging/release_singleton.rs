@@ -19,7 +19,7 @@ use crate::release_hello::{App, Built, COOKIE, PATIENCE, Project, block, line};
 
 const GUIDE: &str = "docs/guides/singletons.md";
 
-const MOVE: &str = "docs/guides/moving-from-dns_cluster.md";
+const MOVE: &str = "docs/guides/moving.md";
 
 const APPLICATION: &str = "lib/hello/application.ex";
 

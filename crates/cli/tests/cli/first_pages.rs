@@ -3,14 +3,13 @@
 use crate::manual::{pages, prose, read, root};
 
 /// The most words that a page may have. CONTRIBUTING.md says where the rest goes.
-const BUDGETS: [(&str, usize); 18] = [
+const BUDGETS: [(&str, usize); 17] = [
     ("README.md", 750),
     ("elixir/README.md", 700),
     ("docs/install.md", 550),
     ("docs/how-it-works.md", 800),
     ("docs/reliability.md", 450),
-    ("docs/guides/moving-from-dns_cluster.md", GUIDE),
-    ("docs/guides/moving-from-libcluster.md", GUIDE),
+    ("docs/guides/moving.md", 600),
     ("docs/guides/singletons.md", 650),
     ("docs/guides/fly.md", GUIDE),
     ("docs/guides/kubernetes.md", GUIDE),
@@ -49,7 +48,7 @@ fn readmes_show_the_three_lines_of_the_guide_and_one_name_for_fly() {
         let (_, rest) = text.split_once("```diff\n").unwrap();
         rest.split_once("```").unwrap().0.to_owned()
     };
-    let guide = diff("docs/guides/moving-from-dns_cluster.md");
+    let guide = diff("docs/guides/moving.md");
     assert_eq!(guide.lines().filter(|it| it.starts_with('+')).count(), 3);
     assert!(!guide.contains("learn"));
     let on_fly = diff("README.md");
