@@ -1,8 +1,8 @@
 //! The command line, and the flags and the output of the verbs. Each verb has a file with `Args`
 //! and `run`, and a variant of [`Verb`].
 //!
-//! A verb also has a test in `crates/cli/tests/cli/`, a page in `docs/commands/`, and a row in its
-//! `README.md` and in `docs/SUMMARY.md`.
+//! A verb also has a test in `crates/cli/tests/cli/`, and a row in `docs/commands/README.md`. A
+//! small verb has a section there, and any other a page that `docs/SUMMARY.md` lists.
 
 mod completions;
 mod config;

@@ -65,15 +65,20 @@ fn summary_and_the_table_of_commands_name_every_command() {
     let verbs = rows.filter_map(|row| row.strip_prefix("  ")?.split(' ').next());
     let verbs = Vec::from_iter(verbs.filter(|verb| !["", "help", "version"].contains(verb)));
     assert!(verbs.len() > 20, "{verbs:?}");
-    for (list, folder) in [("SUMMARY.md", "commands/"), ("commands/README.md", "")] {
-        let text = read(&root().join("docs").join(list));
-        for verb in &verbs {
-            let link = format!("[`{verb}`]({folder}{verb}.md)");
-            assert!(text.contains(&link), "docs/{list} lacks {link}");
+    let summary = read(&root().join("docs/SUMMARY.md"));
+    let table = read(&root().join("docs/commands/README.md"));
+    for verb in &verbs {
+        // A small command has a section below the table in place of a page.
+        if table.contains(&format!("\n## `{verb}`\n")) {
+            let link = format!("[`{verb}`](#{verb})");
+            assert!(table.contains(&link), "the table lacks {link}");
+        } else {
+            let link = |folder| format!("[`{verb}`]({folder}{verb}.md)");
+            assert!(table.contains(&link("")), "the table lacks {verb}");
+            assert!(summary.contains(&link("commands/")), "SUMMARY lacks {verb}");
         }
     }
 
-    let table = read(&root().join("docs/commands/README.md"));
     let places = verbs.iter().map(|verb| table.find(&format!("[`{verb}`]")));
     assert!(places.is_sorted(), "not in the table's order: {verbs:?}");
     assert!(help.contains("\n  trunkline doctor my_app@"), "{help}");
