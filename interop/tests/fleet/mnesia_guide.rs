@@ -12,7 +12,7 @@ const WRITE: &str = "inspect(:mnesia.transaction(fn -> :mnesia.write({:sessions,
 
 #[test]
 fn nodes_that_start_together_share_a_table_and_doctor_names_the_members_that_go() -> Result<()> {
-    let guide = workspace::root().join("docs/guides/mnesia-and-certificates.md");
+    let guide = workspace::root().join("docs/guides/mnesia.md");
     let guide = fs::read_to_string(guide)?;
     let mut blocks = guide
         .split("```")
