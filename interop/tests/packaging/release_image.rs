@@ -13,6 +13,8 @@ use trunkline_interop::{debian, wait, workspace};
 
 use crate::release_hello::{BUILDING, COOKIE, INSTALL, PATIENCE, Project, block, line};
 
+const STAGE: &str = "packaging/README.md";
+
 /// What the real base image has and the lab's lacks.
 const BASE: &str = "FROM debian:bookworm-slim\n\
                     RUN mkdir -p /tmp && chmod 1777 /tmp && echo nobody:x:65534:65534::/nonexistent:/bin/sh >> /etc/passwd\n";
@@ -79,17 +81,17 @@ fn stage_of_the_reference_gives_the_binary_to_a_release_without_the_step() {
     let files = project.root.join("vendor/trunkline/dist/release");
     fs::rename(&files, project.root.join("prebuilt")).unwrap();
 
-    let copy = block(BUILDING, "git -C ../trunkline archive").replace("../trunkline", "\"$0\"");
+    let copy = block(STAGE, "git -C ../trunkline archive").replace("../trunkline", "\"$0\"");
     let mut sh = Command::new("sh");
     sh.args(["-ec", &copy]).arg(workspace::root());
     run(sh.current_dir(&project.root)).unwrap();
     assert!(!files.exists(), "only the stage has the binary");
 
-    let rust = format!("docker.io/library/{}", image(BUILDING, "FROM rust:"));
+    let rust = format!("docker.io/library/{}", image(STAGE, "FROM rust:"));
     podman.run(&["tag", "debian:bookworm-slim", &rust]).unwrap();
-    let stage = block(BUILDING, "FROM rust:");
+    let stage = block(STAGE, "FROM rust:");
     let stage = stage.replace("RUN cargo xtask dist", "COPY prebuilt dist/release");
-    let lines = block(BUILDING, "ENV TRUNKLINE_RELEASE=");
+    let lines = block(STAGE, "ENV TRUNKLINE_RELEASE=");
     let rest = dockerfile().replace(&line(INSTALL, "COPY vendor/"), &lines);
     build(&podman, &project, &format!("{stage}\n{rest}"));
 
