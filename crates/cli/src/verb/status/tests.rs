@@ -334,7 +334,7 @@ fn draining_peers_are_no_problem_unless_a_person_is_needed() {
 }
 
 #[test]
-fn node_outside_its_cluster_says_so_below_the_first_line() {
+fn node_outside_its_cluster_says_so() {
     let status = status(&json!([]), json!({}));
     let text = |standing| super::text::text(&status, &Health::default(), standing, None, PLAIN);
     for standing in ["kept_out", "awaits_mnesia"] {

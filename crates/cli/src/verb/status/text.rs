@@ -42,8 +42,6 @@ pub(super) fn text(
     here.sort_by_key(|peer| link::order(peer, health));
     away.sort_by_key(|peer| (urgency(peer), Reverse(peer.failures)));
 
-    let effect = outside::effect(standing).map(|(code, text)| format!("{code}: {text}"));
-    section(&mut out, "standing", Vec::from_iter(effect));
     let alarms = health.alarms.iter().map(alarm);
     section(&mut out, "alarms", columns(alarms.collect()));
     let unused = Vec::from_iter(health.unused_cookie.clone());
@@ -63,6 +61,9 @@ pub(super) fn text(
     section(&mut out, "listed hosts without a node", left_out(health));
     let paths = broken_paths(status, syntax);
     section(&mut out, "can't connect to each other", paths);
+    // It is an effect, so it follows its causes.
+    let effect = outside::effect(standing).map(|(code, text)| format!("{code}: {text}"));
+    section(&mut out, "standing", Vec::from_iter(effect));
     let (leaving, unlisted): (Vec<_>, Vec<_>) = status
         .unlisted
         .iter()
