@@ -19,7 +19,7 @@ const PLACE: &str = "config :trunkline, or TRUNKLINE_DEAD_AFTER";
 pub(super) const FIELD: Field = Field::new(
     "dead_after",
     "a duration of at least 2 s such as \"10s\", or a number of milliseconds such as 10_000",
-    "how long a listed host may answer no member before it is dropped; unset, it stays until OTP's tick",
+    "how long a linked host may answer no member before it is dropped; unset, it stays until OTP's tick",
 )
 .example("\"10s\"");
 

@@ -42,7 +42,7 @@ pub(crate) fn log_start(
     }
 
     if let Some(after) = config.dead_after {
-        tracing::info!("dead_after is {after:?}: a listed host may be silent for that long");
+        tracing::info!("dead_after is {after:?}: a linked host may be silent for that long");
     }
 
     if let Some(admin) = admin {
