@@ -67,3 +67,38 @@ impl Sessions {
         !headers.contains_key(header::ORIGIN) && pairs.any(is_valid)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use tokio::time::advance;
+
+    use super::*;
+
+    /// The headers of a browser that has signed in.
+    fn sign_in(sessions: &Sessions) -> HeaderMap {
+        let response = sessions.open(&HeaderMap::new());
+        let cookie = response.headers()[header::SET_COOKIE].to_str().unwrap();
+        let (pair, _) = cookie.split_once(';').unwrap();
+        HeaderMap::from_iter([(header::COOKIE, pair.parse().unwrap())])
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn session_expires_after_seven_days_also_if_it_is_used() {
+        let sessions = Sessions::default();
+        let browser = sign_in(&sessions);
+        advance(Duration::from_secs(7 * 24 * 3600 - 1)).await;
+        assert!(sessions.admits(&browser));
+        advance(Duration::from_secs(1)).await;
+        assert!(!sessions.admits(&browser));
+    }
+
+    #[tokio::test]
+    async fn session_65_ends_only_the_oldest() {
+        let sessions = Sessions::default();
+        let mut browsers = Vec::from_iter((0..64).map(|_| sign_in(&sessions)));
+        assert!(browsers.iter().all(|it| sessions.admits(it)));
+        browsers.push(sign_in(&sessions));
+        assert!(!sessions.admits(&browsers[0]));
+        assert!(browsers[1..].iter().all(|it| sessions.admits(it)));
+    }
+}
