@@ -100,6 +100,7 @@ fn rolling_deploys(otp: Release) -> Result<()> {
         old = new;
     }
     old.until_doctor(0, "");
+    doctor_tells_a_busy_child_from_one_that_hangs(&old);
 
     // The next release's singleton can't start. Its deploy ends all the same.
     let new = Replica::start(&lab, 4, &build_broken(&project), &mut dns)?;
@@ -116,6 +117,35 @@ fn rolling_deploys(otp: Release) -> Result<()> {
     new.until_printed("(RuntimeError) no database");
     assert!(said.contains(r#""code":"singleton_fails""#), "{said}");
     Ok(())
+}
+
+/// `:sys.replace_state/3` runs a function in the guide's server.
+fn doctor_tells_a_busy_child_from_one_that_hangs(replica: &Replica) {
+    let server = "{:global, Hello.Counter}";
+    let occupy = |times, ms| {
+        replica.rpc(&format!(
+            "for _ <- 1..{times}, do: (try do
+               :sys.replace_state({server}, fn it -> Process.sleep({ms}); it end, 0)
+             catch _, _ -> :ok end)
+             spawn(fn -> GenServer.call({server}, :next, :infinity) end)"
+        ));
+    };
+    let kill = format!("Process.exit(GenServer.whereis({server}), :kill)");
+
+    occupy(1000, "1000");
+    replica.until_doctor(0, "");
+    replica.rpc(&kill);
+    wait::until("the restart", PATIENCE, || {
+        let output = wait::seen(replica.process.output());
+        (output.matches(STARTS).count() == 2).then_some(())
+    });
+
+    occupy(1, ":infinity");
+    let found = "the singleton Hello.Counter has taken no message for 10 s";
+    let said = replica.until_doctor(1, found);
+    assert!(said.contains("in Process.sleep/1"), "{said}");
+    replica.rpc(&kill);
+    replica.until_doctor(0, "");
 }
 
 /// The tree of the move's diff before the change, and the guide's server without a wrapper.
@@ -221,7 +251,11 @@ impl Replica {
     /// Runs the guide's call.
     fn call(&self) -> String {
         let code = format!("IO.write(\n{}\n)", renamed(&block(GUIDE, "#=>")));
-        run(Self::command(&self.app, "hello").args(["rpc", &code])).unwrap()
+        self.rpc(&code)
+    }
+
+    fn rpc(&self, code: &str) -> String {
+        run(Self::command(&self.app, "hello").args(["rpc", code])).unwrap()
     }
 
     /// Runs the release's own command until it has this result, and returns its JSON.

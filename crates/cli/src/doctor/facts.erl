@@ -123,6 +123,7 @@
         membership => application:get_env(trunkline, membership, joined),
         hidden => init:get_argument(hidden) =/= error,
         has_agent => whereis(trunkline_agent) =/= undefined,
+        has_package => whereis('Elixir.Trunkline.Singleton') =/= undefined,
         has_singleton_alarms => erlang:function_exported('Elixir.Trunkline.Singleton.Alarm', all, 0),
         release => erlang:system_info(otp_release),
         proto_dist => Flag(proto_dist, "inet_tcp"),

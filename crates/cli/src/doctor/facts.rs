@@ -25,6 +25,8 @@ pub(super) struct Facts {
     pub(super) is_hidden: bool,
     /// Whether an agent is attached to it.
     pub(super) has_agent: bool,
+    /// Whether it runs the Elixir package's registry of singletons.
+    pub(super) has_package: bool,
     /// Whether it has loaded the Elixir package's module that lists failing singletons.
     pub(super) has_singleton_alarms: bool,
     pub(super) release: String,
@@ -130,6 +132,7 @@ impl Facts {
             membership: get("membership")?.to_text()?,
             is_hidden: get("hidden")?.as_bool()?,
             has_agent: get("has_agent").and_then(Term::as_bool) == Some(true),
+            has_package: get("has_package").and_then(Term::as_bool) == Some(true),
             has_singleton_alarms: get("has_singleton_alarms").and_then(Term::as_bool) == Some(true),
             release: get("release")?.to_text()?,
             proto_dist: get("proto_dist")?.to_text()?,

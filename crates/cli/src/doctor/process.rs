@@ -59,17 +59,29 @@ impl Processes {
             }
         }
         let answers = cluster.answers().filter_map(|(node, _)| {
-            let pids = Term::list(wanted.remove(node)?);
-            let limit = millis(cluster.way(node)?.head_start());
-            Some(async move {
-                let variables = [("Pids", pids), ("Limit", limit)];
-                let run = async |route: Route<'_>| PROCESS.run(route, &variables).await;
-                let rows = cluster.ask(node, Duration::ZERO, run).await.ok()?;
-                let rows = rows.as_list()?.iter().filter_map(description);
-                Some((node.clone(), rows.collect()))
-            })
+            let pids = wanted.remove(node)?;
+            Some(Self::of_node(cluster, node, pids))
         });
-        Self(join_all(answers).await.into_iter().flatten().collect())
+        Self(
+            join_all(answers)
+                .await
+                .into_iter()
+                .flat_map(|it| it.0)
+                .collect(),
+        )
+    }
+
+    /// Asks for these processes of one node.
+    pub(super) async fn of_node(cluster: &Cluster, node: &NodeName, pids: Vec<Term>) -> Self {
+        let rows = async {
+            let limit = millis(cluster.way(node)?.head_start());
+            let variables = [("Pids", Term::list(pids)), ("Limit", limit)];
+            let run = async |route: Route<'_>| PROCESS.run(route, &variables).await;
+            let rows = cluster.ask(node, Duration::ZERO, run).await.ok()?;
+            let rows = rows.as_list()?.iter().filter_map(description);
+            Some((node.clone(), rows.collect()))
+        };
+        Self(rows.await.into_iter().collect())
     }
 
     /// `<0.93.0> (cache) in timer:sleep/1`, or `a process` if it has ended or its node doesn't

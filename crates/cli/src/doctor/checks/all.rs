@@ -7,7 +7,7 @@ use trunkline_proto::NodeName;
 use super::{
     alarms, broken_paths, certificates, clock, contested_port, exposure, family, global,
     global_names, links, mailboxes, member_cookies, members, mnesia, name, paths, peers, platform,
-    programs, release, settings, silent_host, sources,
+    programs, release, settings, silent_host, singletons, sources,
 };
 use crate::doctor::cluster::Answers;
 use crate::doctor::examination::Examination;
@@ -22,6 +22,7 @@ const CHECKS: &[Row] = &[
     Row::Ask(|exam| name::duplicates(exam).boxed_local()),
     Row::Cluster(members::check),
     Row::Ask(|exam| programs::check(exam).boxed_local()),
+    Row::Ask(|exam| singletons::check(exam).boxed_local()),
     Row::Compare(&[member_cookies::compare, release::compare, settings::compare]),
     Row::Beam(member_cookies::ignored),
     Row::Beam(name::without_dot),

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use trunkline_agent::health::code::{LINK_SATURATED, LINK_STALLED};
 use trunkline_agent::health::figures::bytes;
 use trunkline_etf::Term;
+use trunkline_proto::NodeName;
 
 use crate::console::output::{LISTED, counted, list};
 use crate::doctor::examination::Examination;
@@ -19,13 +20,20 @@ const LINKS: Check = Check("links");
 const SEND_LESS: &str = "make that process send less, or end it";
 
 pub(super) fn check(exam: &Examination) -> Vec<Finding> {
-    judge(&exam.survey, &exam.processes)
+    let members = &exam.cluster.members;
+    let answers = |node: &NodeName| members.get(node).is_some_and(|it| !it.is_silent());
+    judge(&exam.survey, &exam.processes, answers)
 }
 
-fn judge(survey: &Survey, processes: &Processes) -> Vec<Finding> {
+fn judge(
+    survey: &Survey,
+    processes: &Processes,
+    answers: impl Fn(&NodeName) -> bool,
+) -> Vec<Finding> {
     let mut by_cause = BTreeMap::<_, Vec<_>>::new();
     for fault in &survey.faults {
-        let cause = cause(fault.kind, !survey.senders.is_empty());
+        let both_answer = answers(&fault.from) && answers(&fault.to);
+        let cause = cause(fault.kind, both_answer, !survey.senders.is_empty());
         by_cause.entry(cause).or_default().push(fault);
     }
 
@@ -58,7 +66,7 @@ fn judge(survey: &Survey, processes: &Processes) -> Vec<Finding> {
 }
 
 /// The code and the fix.
-const fn cause(kind: Kind, is_traced: bool) -> (&'static str, &'static str) {
+const fn cause(kind: Kind, both_answer: bool, is_traced: bool) -> (&'static str, &'static str) {
     match kind {
         Kind::Closed => (
             "link_closed",
@@ -67,6 +75,11 @@ const fn cause(kind: Kind, is_traced: bool) -> (&'static str, &'static str) {
         Kind::Blocked => (
             LINK_STALLED,
             "check the firewalls and routes in that direction: the nodes close the link after net_ticktime",
+        ),
+        Kind::Stalled if both_answer => (
+            LINK_STALLED,
+            "both nodes answer over other connections, so a firewall or NAT between them blocks this one or has forgotten it: \
+             check those, and the routes and MTU; the nodes close the link after net_ticktime",
         ),
         Kind::Stalled => (
             LINK_STALLED,
@@ -190,7 +203,9 @@ mod tests {
             faults: faults.iter().map(fault).collect(),
             ..Survey::default()
         };
-        judge(&survey, &Processes::default())
+        judge(&survey, &Processes::default(), |node| {
+            node.alive() != "gone"
+        })
     }
 
     #[test]
@@ -206,6 +221,13 @@ mod tests {
     }
 
     #[test]
+    fn hosts_of_a_stalled_link_are_doubted_only_if_one_gave_no_answer() {
+        let cure = |to| findings(&[("a@h", to, Kind::Stalled)])[0].cure.clone();
+        assert!(cure("b@h").unwrap().starts_with("both nodes answer"));
+        assert!(cure("gone@h").unwrap().contains("both hosts are up"));
+    }
+
+    #[test]
     fn fix_for_a_saturated_link_names_the_flag() {
         let found = findings(&[("a@h", "b@h", Kind::Saturated { bytes_per_s: None })]);
         assert!(found[0].cure.as_ref().unwrap().contains("--senders"));
@@ -217,7 +239,7 @@ mod tests {
             unmeasured: ["a@h".parse().unwrap()].into(),
             ..Survey::default()
         };
-        let found = judge(&survey, &Processes::default());
+        let found = judge(&survey, &Processes::default(), |_| true);
         let codes = found.iter().map(|finding| finding.code);
         assert_eq!(Vec::from_iter(codes), [Some("not_checked")]);
     }

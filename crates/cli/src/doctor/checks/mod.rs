@@ -30,6 +30,7 @@ mod programs;
 mod release;
 mod settings;
 mod silent_host;
+mod singletons;
 mod sources;
 
 use std::collections::BTreeMap;
