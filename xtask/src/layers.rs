@@ -105,7 +105,6 @@ const CLUSTER: Layers = Layers {
     root: "crates/cluster/src/lib.rs",
     modules: &[
         // Other nodes, and how to reach them.
-        "phrases",
         "lock",
         "remote/cookie_forms",
         "remote/hidden_nodes",

@@ -13,7 +13,7 @@ use trunkline_proto::NodeName;
 use super::exchange::{MAX_BYTES, Reply, Request, Unasked};
 use super::fold::{self, Deploys, Event, Incident, Seen};
 use super::record::{Record, fitting};
-use super::{Stored, now_ms};
+use super::{Stored, now_ms, phrases};
 use crate::status::millis;
 
 const LIMITS: WalkLimits = WalkLimits {
@@ -137,6 +137,7 @@ impl Merged {
         let kept = history.records.first().map_or(u64::MAX, |it| it.at_ms);
         history.first_ms = answer.first_ms.map(|first| first.min(kept));
 
+        answer.records.iter_mut().for_each(phrases::add_fact);
         history.records.append(&mut answer.records);
         (history.run, history.next) = (answer.run, answer.next);
         history.is_cut |= answer.cut;
@@ -152,6 +153,7 @@ impl Merged {
         let first_ms = records.first().map(|it| it.at_ms);
         let oldest = now_ms().saturating_sub(millis(self.span));
         records.retain(|it| it.at_ms >= oldest);
+        records.iter_mut().for_each(phrases::add_fact);
         let history = History {
             records,
             first_ms,
@@ -294,6 +296,7 @@ impl Merged {
         cut.map(|(node, _)| node).collect()
     }
 
+    /// If no agent answers, the files are all that is known, and their agents don't count as gone.
     fn seen(&self) -> Vec<Seen<'_>> {
         let mut all = Vec::new();
         for (node, history) in &self.histories {
@@ -302,7 +305,10 @@ impl Merged {
                 all.push(Seen::new(node.as_str(), at, record));
             }
         }
-        fold::in_order(all)
+        let has_answer = self.has_answer();
+        let nodes = self.histories.keys();
+        let gone = nodes.filter(|it| has_answer && !self.has_answer_of(it));
+        fold::in_order(all, gone.map(NodeName::as_str).collect())
     }
 
     /// Every record, oldest first, by our clock.

@@ -4,7 +4,10 @@
 //! | file | what it does |
 //! |---|---|
 //! | `record` | one event, as the file and other agents see it |
+//! | `fact` | what a line of the log says, in keys |
 //! | `recorder` | makes records of what the node and the agent report |
+//! | `line` | makes the record of a line of the log, with its fact |
+//! | `phrases` | reads the fact from the sentence of an older record |
 //! | `suspension` | measures the times in which the agent did not run |
 //! | `store` | the records in memory, for the page, the status and other agents |
 //! | `file` | keeps them across restarts |
@@ -14,9 +17,12 @@
 //! | `fold` | turns records into incidents |
 
 mod exchange;
+mod fact;
 mod file;
 mod fold;
+mod line;
 mod merge;
+mod phrases;
 mod record;
 mod recorder;
 mod store;
@@ -64,11 +70,7 @@ impl LiveEvents {
 
     /// Records that a reload has removed this topology, which ends its faults.
     pub(crate) fn topology_removed(&self, name: &str) {
-        let record = record::Record {
-            text: name.into(),
-            code: record::TOPOLOGY_REMOVED.into(),
-            ..record::Record::new(now_ms(), record::Kind::Note)
-        };
+        let record = line::topology_removed(now_ms(), name);
         self.store
             .send_modify(|it| it.push(record, store::Readers::SHARED));
     }

@@ -1,9 +1,8 @@
-//! One event of one agent. `docs/commands/events.md` describes its JSON.
-//!
-//! A new event needs a `Kind` here, the code in `recorder.rs` that makes it, and its description on
-//! that page.
+//! One event of one agent. `crates/agent/EVENTS.md` describes its JSON.
 
 use serde::{Deserialize, Serialize};
+
+use super::fact::Fact;
 
 /// OTP's reason when the peer was silent for the tick time.
 pub(super) const TIMEOUT: &str = "net_tick_timeout";
@@ -85,7 +84,8 @@ pub(super) struct Record {
     /// The code of an alarm or of the reason for `Detached`, or the incarnation of the node.
     #[serde(default, skip_serializing_if = "is_unset")]
     pub(super) code: Box<str>,
-    /// The length of a pause or of an unfinished stop. In other records the node's tick time.
+    /// The length of a pause or of an unfinished stop, or of a fault until its alarm. In other records
+    /// the node's tick time.
     #[serde(default, skip_serializing_if = "is_unset")]
     pub(super) ms: u64,
     #[serde(default, skip_serializing_if = "is_unset")]
@@ -112,6 +112,9 @@ pub(super) struct Record {
     /// The facts of a drop. Older agents would misread `peer` and `listed` in a note.
     #[serde(default, skip_serializing_if = "is_unset")]
     pub(super) dropped: Option<Box<Dropped>>,
+    /// What `text` says, if it is a line of the log.
+    #[serde(default, skip_serializing_if = "is_unset")]
+    pub(super) fact: Option<Box<Fact>>,
 }
 
 /// A dead member whose link the node ends.
@@ -120,6 +123,7 @@ pub(super) struct Dropped {
     pub(super) node: Box<str>,
     /// It was still listed, so `dead_after` is the cause.
     pub(super) listed: bool,
+    /// 0 if that is unknown.
     pub(super) silent_ms: u64,
 }
 
@@ -139,7 +143,8 @@ impl Record {
     /// About its bytes in memory. Its JSON is shorter.
     pub(super) fn size(&self) -> usize {
         let dropped = self.dropped.as_ref().map_or(0, |it| 64 + it.node.len());
-        160 + self.peer.len() + self.text.len() + self.code.len() + dropped
+        let fact = self.fact.as_deref().map_or(0, Fact::size);
+        160 + self.peer.len() + self.text.len() + self.code.len() + dropped + fact
     }
 
     /// Whether a source lists the peer, or did so during this link.

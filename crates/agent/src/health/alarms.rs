@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
+use std::time::Duration;
 
 use tokio::time::Instant;
 use trunkline_cluster::{Cluster, ClusterEvent};
@@ -78,7 +79,8 @@ impl Raised {
         let place = |alarm: &ActiveAlarm| escape(alarm.peer.as_deref().unwrap_or(node));
         let goes_on = |old: &ActiveAlarm| causes.iter().any(|new| new.peer == old.peer);
         let ended = self.now().filter(|old| !goes_on(old)).map(|old| {
-            let lasted = duration(old.lasted_ms);
+            // Its incident rounds to seconds too.
+            let lasted = duration(old.lasted_ms.saturating_add(500));
             ClusterEvent::AlarmEnded {
                 code,
                 line: format!("alarm over ({code}): it lasted {lasted} · {}", place(&old)),
@@ -104,6 +106,8 @@ impl Raised {
                         code,
                         line: format!("alarm ({code}): {text} · {} · {cure}", place(&alarm)),
                         peer: alarm.peer.clone(),
+                        text: text.clone(),
+                        lasted: Duration::from_millis(alarm.lasted_ms),
                     });
                 }
             }
@@ -131,8 +135,6 @@ fn log_lines(code: &str, events: &[ClusterEvent], node: &str) -> Vec<String> {
 
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
-
     use super::*;
 
     const CODE: &str = "link_stalled";

@@ -30,8 +30,8 @@ impl Kind {
                 | Event::Healthy { .. }
                 | Event::Returned { .. },
             ) => Some(Self::Recovery),
-            ClusterEvent::Attached { .. } | ClusterEvent::AlertOver(_) => Some(Self::Recovery),
-            ClusterEvent::AlarmEnded { .. } => Some(Self::Recovery),
+            ClusterEvent::Alert { alert, .. } if alert.is_over() => Some(Self::Recovery),
+            ClusterEvent::Attached { .. } | ClusterEvent::AlarmEnded { .. } => Some(Self::Recovery),
             other => other.is_warning().then_some(Self::Alarm),
         }
     }
@@ -156,6 +156,8 @@ mod tests {
             ClusterEvent::AlarmRaised {
                 code,
                 peer: peer(),
+                text: line(),
+                lasted,
                 line: line(),
             },
             ClusterEvent::NodePaused {
@@ -187,11 +189,14 @@ mod tests {
         batch.add(&join, SystemTime::now(), &[Kind::Alarm]);
         assert!(batch.is_empty());
         (0..5000).for_each(|_| batch.add(&join, SystemTime::now(), &Kind::ALL));
-        batch.add(
-            &ClusterEvent::Alert("<!channel>\n\0".into()),
-            SystemTime::now(),
-            &Kind::ALL,
-        );
+        let alarm = ClusterEvent::AlarmRaised {
+            code: "node_silent",
+            peer: None,
+            text: String::new(),
+            lasted: std::time::Duration::ZERO,
+            line: "<!channel>\n\0".into(),
+        };
+        batch.add(&alarm, SystemTime::now(), &Kind::ALL);
         let json = batch.json("a@h");
         assert_eq!(json["omitted"], 4900);
         assert_eq!(json["events"][100]["kind"], "alarm");

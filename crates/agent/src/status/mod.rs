@@ -251,7 +251,7 @@ impl ReasonStatus {
         shown.cure = trunkline_cluster::cure_for_agent(node, reason);
         if *reason == Reason::CookieMismatch {
             "the node refuses the agent's cookie".clone_into(&mut shown.text);
-            shown.cure = format!("put the node's cookie into {cookie_source}");
+            shown.cure = trunkline_cluster::cure_for_refused_cookie(cookie_source);
             if cookie_source.is_release_variable() {
                 shown.cure += "; without -setcookie, a node has the one in ~/.erlang.cookie";
             }

@@ -22,7 +22,7 @@ use trunkline_reconcile::EndKind;
 
 use super::{Session, say};
 use crate::lock::lock;
-use crate::member::{Duplicates, MemberEvent};
+use crate::member::{Alert, Duplicates, MemberEvent};
 use crate::remote::duplicates::{addresses_of, differ, find};
 
 /// The time for the connection that has replaced a link to come up.
@@ -188,25 +188,22 @@ async fn check_suspects(
         }
 
         for (name, addresses) in due {
-            let (checked, event) = check(session, &name, addresses, known.remove(&name)).await;
+            let (checked, alert) = check(session, &name, addresses, known.remove(&name)).await;
             known.insert(name, checked);
-            let Some(event) = event else {
+            let Some(alert) = alert else {
                 continue;
             };
 
             publish(session, &known).await;
             // An agent makes an alarm of it, so its hooks must not get an alert too.
-            match (event, session.board.set_duplicates(duplicates(&known))) {
-                (MemberEvent::Alert(_), true) => {}
-                (MemberEvent::AlertOver(line), true) => say(events, MemberEvent::Note(line)),
-                (event, _) => say(events, event),
+            if !session.board.set_duplicates(duplicates(&known)) {
+                say(events, MemberEvent::Alert(alert));
+            } else if alert.is_over() {
+                let line = alert.line(&session.local.target.name);
+                say(events, MemberEvent::Note(line));
             }
         }
     }
-}
-
-pub(crate) fn duplicate_is_over(name: &NodeName) -> String {
-    format!("two nodes no longer answer with this name · {name}")
 }
 
 async fn check(
@@ -214,22 +211,21 @@ async fn check(
     name: &NodeName,
     mut addresses: BTreeSet<IpAddr>,
     before: Option<Checked>,
-) -> (Checked, Option<MemberEvent>) {
+) -> (Checked, Option<Alert>) {
     let misses = before.as_ref().and_then(|it| it.misses);
     let places = before.as_ref().and_then(|it| it.places);
     addresses.extend(before.into_iter().flat_map(|it| it.addresses));
     addresses.extend(session.beam.link_address(name).await);
     let found = find(&probing(session), name, &addresses).await;
 
-    let (misses, event) = match (found, misses) {
+    let (misses, alert) = match (found, misses) {
         (Some(places), None) => {
             let why = Reason::duplicate_name(name, places);
-            let line = format!("{why} · {name} · {}", why.cure());
-            (Some(0), Some(MemberEvent::Alert(line)))
+            (Some(0), Some(Alert::Duplicate(name.clone(), why)))
         }
         (Some(_), Some(_)) => (Some(0), None),
         (None, Some(0)) => (Some(1), None),
-        (None, Some(_)) => (None, Some(MemberEvent::AlertOver(duplicate_is_over(name)))),
+        (None, Some(_)) => (None, Some(Alert::DuplicateOver(name.clone()))),
         (None, None) => (None, None),
     };
 
@@ -239,7 +235,7 @@ async fn check(
         at: Instant::now(),
         misses,
     };
-    (checked, event)
+    (checked, alert)
 }
 
 fn duplicates(known: &BTreeMap<NodeName, Checked>) -> Duplicates {

@@ -15,5 +15,5 @@ mod sharing;
 mod sources;
 mod work;
 
-pub use event::{ClusterEvent, cure_for_agent, cure_for_local_node};
+pub use event::{ClusterEvent, cure_for_agent, cure_for_local_node, cure_for_refused_cookie};
 pub use handle::{Cluster, ClusterConfig, ClusterStatus, Paused};

@@ -21,8 +21,7 @@ use crate::remote::eval::{millis, node_atom};
 
 const TAG: &str = "trunkline_dropped";
 
-/// A dead peer. `Display` is the reason in the log, whose words must stay: an older
-/// `trunkline events` finds a drop by them.
+/// A dead peer. `Display` is the reason in the log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Dropped {
     /// The peer.
@@ -73,7 +72,7 @@ pub(crate) fn left() -> Term {
     Term::atom(TAG)
 }
 
-/// Why such a node ends its links. `trunkline events` finds its line by these words.
+/// Why such a node ends its links.
 pub(crate) const WHY_LEFT: &str = "the others had dropped this node while it was cut off or paused";
 
 /// What either message means to the agent. `None` for any other message.

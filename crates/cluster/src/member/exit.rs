@@ -71,6 +71,19 @@ impl Exit {
         self.status == 0
     }
 
+    /// `ended with exit code 1 (crash dump: out of memory)`
+    pub fn how(self) -> String {
+        let status = match self.status {
+            ..0 => "signal",
+            _ => "exit code",
+        };
+        let dump = self
+            .dump
+            .map(|it| format!(" (crash dump: {})", it.names().1));
+        let (number, dump) = (self.status.unsigned_abs(), dump.unwrap_or_default());
+        format!("ended with {status} {number}{dump}")
+    }
+
     /// `{Status, Dump}`. The dump's name is a binary, which costs a peer no atom. It is empty
     /// without a dump.
     pub(crate) fn to_term(self) -> Term {
@@ -94,23 +107,9 @@ impl Exit {
     }
 }
 
-/// `the node ended with exit code 1 (crash dump: out of memory)`
 impl fmt::Display for Exit {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let how = if self.status < 0 {
-            "signal"
-        } else {
-            "exit code"
-        };
-        write!(
-            f,
-            "the node ended with {how} {}",
-            self.status.unsigned_abs()
-        )?;
-        match self.dump {
-            Some(dump) => write!(f, " (crash dump: {})", dump.names().1),
-            None => Ok(()),
-        }
+        write!(f, "the node {}", self.how())
     }
 }
 

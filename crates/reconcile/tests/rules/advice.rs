@@ -4,6 +4,8 @@ use trunkline_proto::{NodeName, Reason};
 use trunkline_reconcile::advice::{Advice, Host, Unreached};
 use trunkline_reconcile::evidence::Labels;
 
+use crate::world::{Behaviour, World, node};
+
 fn on_fly(tag: Option<&str>, ours: &str, theirs: &str) -> Advice {
     let host = Host {
         image_tag: tag.map(Into::into),
@@ -141,4 +143,22 @@ fn process_group_is_named_unless_the_topology_has_one() {
         ""
     );
     assert_eq!(unreached("shop@fdaa::2", false, &[]), "");
+}
+
+#[test]
+fn only_a_peer_that_had_a_link_has_ended() {
+    let reason = Reason::NotRegistered {
+        alive: "app".into(),
+        registered: vec!["other".into()],
+        more: 0,
+    };
+    let mut world = World::fleet(3);
+    world.set(3, Behaviour::Fails(reason.clone()));
+    world.run(1);
+    world.kill(2);
+    let advice = |i| world.engine.advice(&Host::default(), &node(i), &reason);
+    let Advice { text, cure, .. } = advice(2).unwrap();
+    assert!(text.starts_with("the node has ended"), "{text}");
+    assert!(!cure.contains("DNS"), "{cure}");
+    assert_eq!(advice(3), None);
 }

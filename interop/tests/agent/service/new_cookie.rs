@@ -51,9 +51,9 @@ fn agent_attaches_once_the_file_has_the_cookie_of_the_node() -> Result<()> {
     let a = node(&epmd, A, NEW)?;
     let agent = site.run()?;
     until_says(&agent, "not attached (cookie_mismatch)");
-    // The node has the right cookie and the agent's file the wrong one, so the fix names that file.
+    // The agent can't know that its file has the wrong cookie, so the fix names both.
     let log = agent.output();
-    let file_named = "put the node's cookie into secret";
+    let file_named = "whether the node or secret has the cluster's cookie";
     assert!(log.contains(file_named), "{log}");
     assert!(!log.contains("give both nodes"), "{log}");
     let status = site.desk.say(&["status"])?;

@@ -7,6 +7,7 @@ use super::faults::forgotten;
 use super::losses::Loss;
 use super::rest::WAKING;
 use super::{All, Draft, SKEW, Seen, stops, words};
+use crate::events::fact::Fact;
 use crate::events::record::Kind;
 
 /// An agent records the end of its node within this time of the peers' `nodedown`.
@@ -105,8 +106,8 @@ fn own_end<'a>(end: Seen<'a>, all: All<'a>) -> Option<Draft<'a>> {
         return None;
     }
     let mut later = all.0[end.index..].iter();
-    let back = later.find(|it| it.node == node && it.is(Kind::Attached));
-    let back = back.map(|it| it.at);
+    let attached = later.find(|it| it.node == node && it.is(Kind::Attached));
+    let back = attached.map(|it| it.at);
     let absence = Absence::new(node, end.at, back, all);
     let is_crash =
         |it: &&Seen<'_>| it.is(Kind::Crashed) && (end.at..=absence.until).contains(&it.at);
@@ -130,8 +131,42 @@ fn own_end<'a>(end: Seen<'a>, all: All<'a>) -> Option<Draft<'a>> {
         core: vec![end],
         ..Draft::new(end.at, "loss", cause, End::Open)
     };
-    absence.conclude(&mut draft, all);
+    let back = attached.and_then(|it| return_of(end, *it, all));
+    Absence { back, ..absence }.conclude(&mut draft, all);
     Some(draft)
+}
+
+/// When a node that was `attached` again after its `end` was back. One that had links, or that a
+/// peer refuses, is back with its first link.
+fn return_of(end: Seen<'_>, attached: Seen<'_>, all: All<'_>) -> Option<u64> {
+    let is_own = |it: &&Seen<'_>| it.node == end.node;
+    // A failed dial has a `peer` only if its reason passes by itself.
+    let is_refused = |it: &Seen<'_>| {
+        let has_failed = matches!(it.fact(), Fact::CannotConnect { .. });
+        has_failed && it.peer().is_empty() && it.at <= attached.at + AFTERMATH
+    };
+    let mut needs_link = had_link(end, all);
+    for seen in all.0[attached.index..].iter().filter(is_own) {
+        if seen.is_up() && (needs_link || seen.at <= attached.at + RETURN) {
+            return Some(seen.at);
+        }
+        needs_link |= is_refused(seen);
+        if !needs_link && (seen.is_up() || seen.at > attached.at + AFTERMATH) {
+            break;
+        }
+    }
+    (!needs_link).then_some(attached.at)
+}
+
+/// Whether the records of its agent show a link that the node still had at its `end`.
+fn had_link(end: Seen<'_>, all: All<'_>) -> bool {
+    let earlier = all.0[..end.index].iter().rev();
+    let own = earlier.filter(|it| it.node == end.node);
+    let mut lost = BTreeSet::new();
+    own.take_while(|it| !it.is(Kind::Attached)).any(|it| {
+        lost.extend(it.is(Kind::LinkDown).then(|| it.peer()));
+        it.is_up() && it.record.listed != Some(false) && !lost.contains(it.peer())
+    })
 }
 
 /// Whether the agent had reached its node before `end`. If that is older than the records, it had.

@@ -1,15 +1,13 @@
 //! Finds the links that fell because two nodes had one name.
 //!
 //! Such nodes take each link from each other, so to their peers one node seems to crash again and
-//! again. Only an agent's alarm names the cause. Older agents have the same words in a line of the
-//! log.
-
-use trunkline_cluster::phrases::{DUPLICATE, DUPLICATE_OVER};
+//! again. Only an agent's alarm names the cause. Older agents have a line of the log instead.
 
 use super::causes::{bare_draft, outcome};
 use super::end::End;
 use super::losses::{CASCADE, Loss};
-use super::{All, Draft, SKEW, Seen, words};
+use super::{All, Draft, SKEW, Seen, parts, words};
+use crate::events::fact::Fact;
 use crate::events::record::{Kind, REPLACED};
 use crate::health::code::DUPLICATE_NAME;
 
@@ -19,6 +17,7 @@ const REPORTED: u64 = 60_000;
 /// The time in which any agent reported one name.
 struct Overlap<'a> {
     name: &'a str,
+    why: &'a str,
     first: Seen<'a>,
     /// The nodes whose agents still report it.
     reporters: Vec<&'a str>,
@@ -37,14 +36,15 @@ fn overlaps(all: All<'_>) -> Vec<Overlap<'_>> {
     let mut ended = Vec::new();
     let mut open = Vec::<Overlap<'_>>::new();
     for &seen in all.0 {
-        if let Some(name) = reported(seen) {
-            match open.iter_mut().find(|it| it.name == name) {
+        if let Fact::Duplicate { name, why } = seen.fact() {
+            match open.iter_mut().find(|it| *it.name == **name) {
                 Some(overlap) => {
                     overlap.reporters.push(seen.node);
                     overlap.lines.push(seen);
                 }
                 None => open.push(Overlap {
                     name,
+                    why,
                     first: seen,
                     reporters: vec![seen.node],
                     until: seen.at,
@@ -62,22 +62,12 @@ fn overlaps(all: All<'_>) -> Vec<Overlap<'_>> {
     ended
 }
 
-/// The name that this record reports as a duplicate.
-fn reported(seen: Seen<'_>) -> Option<&str> {
-    let text = &seen.record.text;
-    match seen.record.event {
-        Kind::Alarm if seen.is_alarm(DUPLICATE_NAME) => Some(seen.peer()),
-        Kind::Log if text.starts_with(DUPLICATE) => text.split(" · ").nth(1),
-        _ => None,
-    }
-}
-
 impl<'a> Overlap<'a> {
     /// An agent that stops or loses its node may record no end.
     fn follow(&mut self, seen: Seen<'a>) {
-        let is_end = match seen.record.event {
-            Kind::AlarmOver => seen.is_alarm(DUPLICATE_NAME) && seen.peer() == self.name,
-            Kind::Log => seen.record.text.strip_prefix(DUPLICATE_OVER) == Some(self.name),
+        let is_end = match (seen.record.event, seen.fact()) {
+            (Kind::AlarmOver, _) => seen.is_alarm(DUPLICATE_NAME) && seen.peer() == self.name,
+            (_, Fact::DuplicateOver { name }) => **name == *self.name,
             _ => false,
         };
         if is_end {
@@ -85,7 +75,7 @@ impl<'a> Overlap<'a> {
         }
 
         let forgets = [Kind::AgentStarted, Kind::AgentStopped, Kind::Attached];
-        if is_end || forgets.contains(&seen.record.event) {
+        if is_end || seen.is_last || forgets.contains(&seen.record.event) {
             self.reporters.retain(|node| *node != seen.node);
             self.until = seen.at;
         }
@@ -122,16 +112,12 @@ impl<'a> Overlap<'a> {
             return None;
         }
 
-        let line = &*self.first.record.text;
-        let line = line.find(DUPLICATE).map_or(line, |start| &line[start..]);
-        let mut parts = line.splitn(3, " · ");
-        let (what, fix) = (parts.next().unwrap_or_default(), parts.nth(1));
-        let text = format!("{what}, so {} fell", words::links(fallen.len(), ""));
+        let text = format!("{}, so {} fell", self.why, words::links(fallen.len(), ""));
         let mut draft = bare_draft(DUPLICATE_NAME, text, &fallen, all);
         // Further losses must not keep `--follow` waiting.
         draft.settled = self.first.at + CASCADE;
 
-        draft.fix = fix.unwrap_or_default();
+        draft.fix = parts::of(self.first).fix;
         draft.conclude(match outcome(draft.at, fallen.iter(), all) {
             _ if !is_over => (End::Open, "; no end is recorded".to_owned()),
             (End::Open, missing) => (End::Unreported, missing),

@@ -2,12 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use trunkline_cluster::phrases::{ABOUT_PEER, CANNOT_CONNECT, EFFECTS};
-
 use super::end::End;
-use super::faults::{Ends, Line};
+use super::fates::Fates;
+use super::parts::{self, Parts};
 use super::rest::WAKING;
 use super::{All, Draft, Seen, words};
+use crate::events::fact::Fact;
 use crate::events::record::Kind;
 
 /// Lines of one kind within this time are one incident.
@@ -19,9 +19,18 @@ pub(super) fn lines<'a>(all: All<'a>, unused: &[Seen<'a>]) -> Vec<Draft<'a>> {
     let mut drafts: Vec<Draft<'a>> = Vec::new();
     let mut latest = BTreeMap::new();
     let mut starts = BTreeMap::new();
+    // The end of an alarm belongs to the alarm's incident.
+    let mut alarm_ends = BTreeMap::new();
+    let fates = Fates::new(all);
     for &seen in unused {
+        if let Some(position) = alarm_ends.remove(&seen.index) {
+            let draft: &mut Draft<'a> = &mut drafts[position];
+            draft.explained.push(seen);
+            continue;
+        }
+
         let record = seen.record;
-        let what = record.text.split(" · ").next().unwrap_or_default();
+        let what = parts::what(seen);
         let (cause, topic) = match record.event {
             Kind::AgentStarted | Kind::AgentStopped => ("agent", ["", ""]),
             Kind::Alarm | Kind::AlarmOver => ("alarm", [&*record.code, seen.peer()]),
@@ -47,16 +56,21 @@ pub(super) fn lines<'a>(all: All<'a>, unused: &[Seen<'a>]) -> Vec<Draft<'a>> {
         latest.insert(key, position);
         if seen.is(Kind::AgentStarted) {
             starts.insert(seen.node, position);
+        } else if seen.is(Kind::Alarm) {
+            alarm_ends.extend(fates.ends_of(seen).map(|end| (end.index, position)));
         }
 
         drafts[position].warning |= record.warning;
         drafts[position].core.push(seen);
     }
 
-    let ends = Ends::new(all);
     for draft in &mut drafts {
+        // An alarm counts its time from the start of its fault.
+        let alarms = draft.core.iter().filter(|it| it.is(Kind::Alarm));
+        let began = alarms.map(|it| it.at.saturating_sub(it.record.ms));
+        draft.at = began.fold(draft.at, u64::min);
         describe(draft);
-        draft.conclude(ends.of(draft.at, &draft.core));
+        draft.conclude(fates.of(draft.at, &draft.core));
     }
     drafts
 }
@@ -76,16 +90,15 @@ fn describe(draft: &mut Draft<'_>) {
     let nodes = BTreeSet::from_iter(draft.core.iter().map(|it| it.node));
     let agents = if nodes.len() == 1 { "agent" } else { "agents" };
     let nodes = words::nodes(nodes);
-    let line = Line::of(first);
-    (draft.text, draft.fix) = match (first.record.event, line.what.strip_prefix(CANNOT_CONNECT)) {
+    let line = parts::of(first);
+    (draft.text, draft.fix) = match (first.record.event, first.fact()) {
         (Kind::AgentStarted, _) => (format!("the {agents} of {nodes} started"), ""),
         (Kind::AgentStopped, _) => (format!("the {agents} of {nodes} stopped"), ""),
         // The peer of such a line is healthy.
-        (Kind::Log, _) if line.what.starts_with(EFFECTS[0]) => (
-            format!("{nodes}{}", &line.what[EFFECTS[0].len()..]),
-            line.fix,
-        ),
-        (Kind::Log, Some(why)) => failed_dials(&draft.core, why),
+        (_, Fact::KeptOut { why, .. }) => (format!("{nodes}: {why}"), line.fix),
+        (_, Fact::CannotConnect { reason, why, .. }) => {
+            failed_dials(&draft.core, &format!("({reason}): {why}"))
+        }
         _ => {
             let texts = BTreeSet::from_iter(draft.core.iter().copied().map(statement));
             let more = texts.len() - 1;
@@ -98,15 +111,16 @@ fn describe(draft: &mut Draft<'_>) {
 
 /// A line without its fix, to follow the name of its reporter.
 fn statement(seen: Seen<'_>) -> String {
-    let Line { what, place, .. } = Line::of(seen);
-    if place.is_empty() || place == seen.node {
-        what.to_owned()
-    } else if ABOUT_PEER.iter().any(|verb| what.starts_with(verb)) {
+    let Parts { what, place, .. } = parts::of(seen);
+    // The reader of an incident may be on another node.
+    let what = what.replace("our own node", "that node");
+    match seen.fact() {
+        _ if place.is_empty() || place == seen.node => what,
         // The reporter would seem to be the verb's subject.
-        let peer = place.split(' ').next().unwrap_or_default();
-        format!("{peer} {what} · {place}")
-    } else {
-        format!("{what} · {place}")
+        Fact::Renamed { peer } | Fact::Unhealthy { peer, .. } | Fact::Healthy { peer, .. } => {
+            format!("{peer} {what} · {place}")
+        }
+        _ => format!("{what} · {place}"),
     }
 }
 
@@ -115,8 +129,11 @@ fn statement(seen: Seen<'_>) -> String {
 fn failed_dials<'a>(lines: &[Seen<'a>], why: &str) -> (String, &'a str) {
     let mut peers = BTreeMap::<_, (BTreeSet<_>, _)>::new();
     for &seen in lines {
-        let Line { place, fix, .. } = Line::of(seen);
-        let (dialers, _) = peers.entry(place).or_insert((BTreeSet::new(), fix));
+        let Fact::CannotConnect { peer, .. } = seen.fact() else {
+            continue;
+        };
+        let first = || (BTreeSet::new(), parts::of(seen).fix);
+        let (dialers, _) = peers.entry(&**peer).or_insert_with(first);
         dialers.insert(seen.node);
     }
     let most = peers.values().rev().max_by_key(|(it, _)| it.len());
@@ -133,7 +150,7 @@ fn failed_dials<'a>(lines: &[Seen<'a>], why: &str) -> (String, &'a str) {
 
     let dialers = words::nodes(dialers.iter().copied());
     let named = words::nodes(named);
-    let text = format!("{dialers} {CANNOT_CONNECT} to {named}{why}{more}");
+    let text = format!("{dialers} cannot connect to {named} {why}{more}");
     (text, *fix)
 }
 

@@ -1,5 +1,5 @@
-//! Folds the records of all agents into incidents. It reads no clock and does no I/O. Each rule has
-//! a scenario in `tests.rs`.
+//! Folds the records of all agents into incidents. It reads no clock and does no I/O. Its rules
+//! read a record's keys, and never its sentence. Each has a scenario in `tests.rs`.
 //!
 //! | file | what it does |
 //! |---|---|
@@ -14,7 +14,9 @@
 //! | `silence` | the same, where links timed out |
 //! | `rest` | pauses, joins and deploys |
 //! | `lines` | lines of the log |
+//! | `parts` | such a line without its fix |
 //! | `faults` | what such a line reports, and which record ends that |
+//! | `fates` | follows each fault to its end |
 //! | `end` | how an incident ended |
 //! | `routine` | the joins and lines that a deploy explains |
 //! | `words` | lists, counts and times in sentences |
@@ -23,10 +25,12 @@ mod absence;
 mod causes;
 mod duplicates;
 mod end;
+mod fates;
 mod faults;
 mod lines;
 mod losses;
 mod outages;
+mod parts;
 mod paths;
 mod removals;
 mod rest;
@@ -37,7 +41,7 @@ mod stops;
 mod tests;
 mod words;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 use std::ops::RangeInclusive;
 
@@ -45,6 +49,7 @@ use serde::Serialize;
 use trunkline_proto::control_chars::escape;
 
 use self::end::End;
+use super::fact::Fact;
 use super::record::{Kind, Record};
 
 /// After their correction, the clocks of two hosts differ by less than this many milliseconds.
@@ -90,10 +95,16 @@ pub struct Incident {
     pub whole_after_ms: Option<u64>,
     /// How long it lasted. `None` while no record shows its end.
     pub over_after_ms: Option<u64>,
-    /// The first of its records.
+    /// The first of its records. Those of a deploy include its last stop.
     pub events: Vec<Event>,
     /// How many more it has.
     pub omitted: usize,
+    /// Whether it lasts, by the word of an agent that has not gone.
+    #[serde(skip)]
+    pub is_open: bool,
+    /// The time of the last stop, if it is a deploy.
+    #[serde(skip)]
+    pub last_stop_ms: Option<u64>,
     /// The time of its last record.
     #[serde(skip)]
     pub last_ms: u64,
@@ -113,6 +124,10 @@ pub(super) struct Seen<'a> {
     record: &'a Record,
     /// The record's position among the records of all nodes.
     index: usize,
+    /// Whether its agent has gone: it gives no answer, while others do.
+    is_gone: bool,
+    /// Whether it is the last record of such an agent.
+    is_last: bool,
 }
 
 impl<'a> Seen<'a> {
@@ -123,6 +138,8 @@ impl<'a> Seen<'a> {
             at: at.min(u64::MAX / 4),
             record,
             index: 0,
+            is_gone: false,
+            is_last: false,
         }
     }
 
@@ -143,8 +160,16 @@ impl<'a> Seen<'a> {
         &self.record.peer
     }
 
+    fn fact(&self) -> &'a Fact {
+        self.record.fact.as_deref().unwrap_or(&Fact::Other)
+    }
+
     fn is(&self, event: Kind) -> bool {
         self.record.event == event
+    }
+
+    fn is_up(&self) -> bool {
+        self.is(Kind::LinkUp) || self.is(Kind::LinkFound)
     }
 
     /// Whether the agent's node closed their connection.
@@ -157,14 +182,17 @@ impl<'a> Seen<'a> {
     }
 }
 
-/// Sorts by time. Records of the same millisecond keep their order.
-pub(super) fn in_order(all: Vec<Seen<'_>>) -> Vec<Seen<'_>> {
-    let mut sorted = BTreeMap::new();
-    for (position, seen) in all.into_iter().enumerate() {
-        sorted.insert((seen.at, position), seen);
+/// Sorts by time. Records of the same millisecond keep their order. The agents of `gone` give no
+/// answer.
+pub(super) fn in_order<'a>(mut all: Vec<Seen<'a>>, gone: BTreeSet<&str>) -> Vec<Seen<'a>> {
+    all.sort_by_key(|it| it.at);
+    let mut unmarked = gone.clone();
+    for (index, seen) in all.iter_mut().enumerate().rev() {
+        seen.index = index;
+        seen.is_gone = gone.contains(seen.node);
+        seen.is_last = unmarked.remove(seen.node);
     }
-    let numbered = sorted.into_values().enumerate();
-    numbered.map(|(index, it)| Seen { index, ..it }).collect()
+    all
 }
 
 /// All records, in order.
@@ -202,6 +230,8 @@ struct Draft<'a> {
     subject: Option<&'a str>,
     end: End,
     settled: u64,
+    /// The time of a deploy's last stop.
+    last_stop: Option<u64>,
     /// The records that make it this incident.
     core: Vec<Seen<'a>>,
     /// The records that it explains. They are no incidents of their own.
@@ -220,6 +250,7 @@ impl Draft<'_> {
             subject: None,
             end,
             settled: at,
+            last_stop: None,
             core: Vec::new(),
             explained: Vec::new(),
         }
@@ -238,6 +269,11 @@ impl Draft<'_> {
         let after = |at: u64| at.saturating_sub(self.at);
         let all = self.core.iter().chain(&self.explained);
         let all: BTreeMap<_, _> = all.map(|it| (it.index, it)).collect();
+        let before = |stop| all.values().take_while(|it| it.at < stop).count();
+        let omitted = all.len().saturating_sub(events);
+        let shown = all
+            .values()
+            .skip(self.last_stop.map_or(0, before).min(omitted));
         Incident {
             at_ms: self.at,
             kind: self.kind,
@@ -246,8 +282,10 @@ impl Draft<'_> {
             text: escape(&self.text),
             whole_after_ms: self.end.whole_at().map(after),
             over_after_ms: self.end.over_at().map(after),
-            events: all.values().take(events).map(|it| it.event()).collect(),
-            omitted: all.len().saturating_sub(events),
+            events: shown.take(events).map(|it| it.event()).collect(),
+            omitted,
+            is_open: self.end == End::Open && self.core.iter().any(|it| !it.is_gone),
+            last_stop_ms: self.last_stop,
             last_ms: self.core.iter().map(|it| it.at).fold(self.at, u64::max),
             settled_ms: self.settled,
             keys: self.core.iter().map(Seen::key).collect(),

@@ -7,12 +7,11 @@
 
 use std::collections::BTreeMap;
 
-use trunkline_cluster::phrases::WAITING;
-
 use super::causes::{bare_draft, consequence, leaver, outcome};
 use super::end::End;
 use super::losses::{Loss, take_cuts};
 use super::{All, Draft, SKEW, Seen, words};
+use crate::events::fact::Fact;
 use crate::events::record::{Kind, REPLACED};
 use crate::health::code::{LINK_STALLED, NODE_SILENT};
 
@@ -60,9 +59,7 @@ fn boots(all: All<'_>) -> Vec<Boot<'_>> {
         } else if seen.is(Kind::Attached)
             && let Some((before, started)) = starting.remove(seen.node)
         {
-            let has_waited = |it: &Seen<'_>| {
-                it.is(Kind::Note) && it.record.text.starts_with(WAITING) && it.at <= seen.at
-            };
+            let has_waited = |it: &Seen<'_>| *it.fact() == Fact::Waiting && it.at <= seen.at;
             let mut near = all.during(started.at..=seen.at + SOON);
             let is_new =
                 near.any(|it| it.node == seen.node && (it.is(Kind::Restarted) || has_waited(&it)));
@@ -92,11 +89,10 @@ impl Boot<'_> {
         let started = self.started.at;
         let (from, late) = self.before.map_or((0, SKEW), |it| (it.at, BOOT));
         let is_new_link = |it: Seen<'_>| {
-            let is_up = it.is(Kind::LinkUp) || it.is(Kind::LinkFound);
             let is_peers = it.node == end.node && it.peer() == node && it.index < end.index;
             // The peer's record is older than an agent that starts after its node.
             let is_own = it.node == node && it.peer() == end.node && it.at + SKEW < end.at;
-            is_up && (is_peers || is_own)
+            it.is_up() && (is_peers || is_own)
         };
         let is_seen_end = |it: Seen<'_>| {
             it.is(Kind::PeerExited) && it.peer() == node

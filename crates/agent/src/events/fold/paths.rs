@@ -1,18 +1,17 @@
 //! Finds the links that `global` cut because two nodes can't connect, as at a join.
 //!
 //! The node that is cut off can't be asked, so to its peers it seems to have crashed. Only the
-//! agents' lines in the log name the cause. Released agents use the same words.
+//! agents' lines in the log name the cause.
 
 use std::collections::BTreeMap;
-
-use trunkline_cluster::phrases::{AND, BROKEN, EFFECTS, HELD_BACK, REFUSED, REPAIRED};
 
 use super::absence::AFTERMATH;
 use super::causes::{self, GLOBAL_GIVES_UP, are_cuts, bare_draft, outcome, whole_again};
 use super::end::End;
-use super::faults::{Line, path_ended_by};
+use super::faults::ends_path;
 use super::losses::{CASCADE, Loss};
-use super::{All, Draft, SKEW, Seen, words};
+use super::{All, Draft, SKEW, Seen, parts, words};
+use crate::events::fact::{Fact, Text};
 use crate::events::record::Kind;
 
 /// The agents report a path within this time after its cuts, or after its repair.
@@ -61,7 +60,7 @@ impl<'a> Fault<'a> {
         self.paths.keys().try_fold(0, |latest: u64, path| {
             let repair = all
                 .during(self.last_cut()..=until)
-                .find(|seen| path_ended_by(*path, *seen).is_some())?;
+                .find(|seen| ends_path(*path, *seen))?;
             Some(latest.max(repair.at))
         })
     }
@@ -70,7 +69,7 @@ impl<'a> Fault<'a> {
     fn take(&mut self, burst: &mut Vec<Loss<'a>>, at: u64, all: All<'a>) {
         let mut paths = self.paths.clone();
         for line in all.around(SKEW, at, REPORTED) {
-            for path in pairs(line, BROKEN).into_iter().chain(refused(line)) {
+            for path in broken(line) {
                 paths.entry(path).or_insert(line);
             }
         }
@@ -120,7 +119,7 @@ impl<'a> Fault<'a> {
         // Repeated cuts must not keep `--follow` waiting.
         draft.settled = line.at + CASCADE;
 
-        draft.fix = Line::of(*line).fix;
+        draft.fix = parts::of(*line).fix;
         let horizon = draft.end.whole_at().unwrap_or_else(|| self.last_cut()) + AFTERMATH;
         let repaired = self.repaired(u64::MAX, all);
         draft.conclude(self.outcome(draft.at, repaired, all));
@@ -149,17 +148,16 @@ impl<'a> Fault<'a> {
             return seen.is(Kind::LinkUp) && has(&pair(seen.node, seen.peer()));
         }
 
-        let mut parts = seen.record.text.split(" · ");
-        let what = parts.next().unwrap_or_default();
-        // A failed dial has a `peer` only if its reason passes by itself.
-        if !seen.peer().is_empty() {
-            parts.next().is_some_and(|peer| has(&pair(seen.node, peer)))
-        } else if EFFECTS.iter().any(|start| what.starts_with(start)) {
-            let is_named = |node: &&str| what.split(' ').any(|word| word == *node);
-            self.paths.keys().any(|path| path.iter().all(is_named))
-        } else {
-            let named = [pairs(seen, BROKEN), pairs(seen, REPAIRED)].concat();
-            !named.is_empty() && named.iter().all(has)
+        match seen.fact() {
+            // A failed dial has a `peer` only if its reason passes by itself.
+            _ if !seen.peer().is_empty() => has(&pair(seen.node, seen.peer())),
+            Fact::KeptOut { .. } => self.paths.keys().any(|path| path.contains(&seen.node)),
+            Fact::HeldBack { path, cause } => **cause == *"pair_unresolved" && has(&pair_of(path)),
+            Fact::DialsByItself { path } => has(&pair_of(path)),
+            Fact::Broken { paths } | Fact::Repaired { paths } => {
+                paths.iter().all(|it| has(&pair_of(it)))
+            }
+            _ => false,
         }
     }
 }
@@ -170,22 +168,21 @@ fn lacks_cause<'a>(burst: &[Loss<'a>], all: All<'a>) -> bool {
     drafts.all(|draft| matches!(draft.cause, "closed" | "disconnect" | "broken"))
 }
 
-/// The paths that a line of the log names before `verdict`.
-pub(super) fn pairs<'a>(line: Seen<'a>, verdict: &str) -> Vec<Pair<'a>> {
-    let parts = line.record.text.split_once(verdict);
-    let Some((list, _)) = parts.filter(|_| line.is(Kind::Log)) else {
-        return Vec::new();
-    };
-    let ends = list.split(", ").filter_map(|it| it.split_once(AND));
-    ends.map(|(one, other)| pair(one, other)).collect()
+/// The paths that a line reports as broken. A failed handshake makes `global` cut links too.
+fn broken(line: Seen<'_>) -> Vec<Pair<'_>> {
+    match line.fact() {
+        Fact::Broken { paths } => paths.iter().map(pair_of).collect(),
+        Fact::HeldBack { path, cause }
+            if matches!(&**cause, "pair_cookie_mismatch" | "dial_fails") =>
+        {
+            vec![pair_of(path)]
+        }
+        _ => Vec::new(),
+    }
 }
 
-/// The pair whose handshake fails, if the line holds a join back for that.
-fn refused(line: Seen<'_>) -> Option<Pair<'_>> {
-    let cause = line.record.text.strip_prefix(HELD_BACK)?;
-    let (ends, _) = REFUSED.iter().find_map(|it| cause.split_once(it))?;
-    let (one, other) = ends.split_once(AND)?;
-    line.is(Kind::Log).then(|| pair(one, other))
+pub(super) fn pair_of([one, other]: &[Text; 2]) -> Pair<'_> {
+    pair(one, other)
 }
 
 pub(super) fn pair<'a>(one: &'a str, other: &'a str) -> Pair<'a> {

@@ -3,12 +3,11 @@
 //! To OTP these losses look like a `disconnect_node/1` by a healthy node. Only the agent's line in
 //! the log names the cause.
 
-use trunkline_cluster::phrases::{ASKED_TO_LEAVE, DISCONNECTED, WAS_DROPPED, old_drop};
-
 use super::absence::{AFTERMATH, Absence};
 use super::causes::{add_cuts, bare_draft, leaver};
 use super::losses::{Loss, take_cuts};
 use super::{All, Draft, SKEW, Seen, rest, words};
+use crate::events::fact::Fact;
 use crate::events::record::Kind;
 use crate::health::code::LINK_STALLED;
 
@@ -58,25 +57,16 @@ pub(super) fn take<'a>(losses: &mut Vec<Loss<'a>>, all: All<'a>) -> Vec<Draft<'a
 }
 
 impl<'a> Removal<'a> {
-    /// An older agent's record of a drop has only its sentence.
     fn of(line: Seen<'a>) -> Option<Self> {
-        if let Some(dropped) = &line.record.dropped {
-            let (node, is_listed) = (&*dropped.node, dropped.listed);
-            let act = Act::Dropped { is_listed };
-            return Some(Self { line, node, act });
-        }
-
-        let (what, place) = line.record.text.split_once(" · ")?;
-        let (act, node) = match (line.record.event, what) {
-            (Kind::Log, DISCONNECTED) => (Act::Disconnected, place),
-            (Kind::Log, ASKED_TO_LEAVE) => (Act::Asked, place),
-            (Kind::Note, _) => {
-                let rest = what.strip_prefix(old_drop::BEGINS)?;
-                let unlisted = rest.split_once(old_drop::UNLISTED);
-                let (node, _) = unlisted.or_else(|| rest.split_once(old_drop::LISTED))?;
-                let is_listed = unlisted.is_none();
-                (Act::Dropped { is_listed }, node)
-            }
+        let (act, node) = match (&line.record.dropped, line.fact()) {
+            (Some(it), _) => (
+                Act::Dropped {
+                    is_listed: it.listed,
+                },
+                &it.node,
+            ),
+            (_, Fact::Disconnected { peer }) => (Act::Disconnected, peer),
+            (_, Fact::AskedToLeave { peer }) => (Act::Asked, peer),
             _ => return None,
         };
         Some(Self { line, node, act })
@@ -179,13 +169,9 @@ impl<'a> Removal<'a> {
 
     /// For how many milliseconds the host had been silent. Older agents don't say.
     fn silence(self) -> Option<u64> {
-        if let Some(dropped) = &self.line.record.dropped {
-            // The log has whole seconds too.
-            return Some(dropped.silent_ms / 1000 * 1000);
-        }
-        let (_, rest) = self.line.record.text.split_once(old_drop::SILENT_FOR)?;
-        let seconds: u32 = rest.split_once(" s")?.0.parse().ok()?;
-        Some(u64::from(seconds) * 1000)
+        let ms = self.line.record.dropped.as_ref()?.silent_ms;
+        // The log has whole seconds too.
+        (ms > 0).then_some(ms / 1000 * 1000)
     }
 
     /// The record which shows that the node's agent did not run at the time of the line.
@@ -200,5 +186,5 @@ impl<'a> Removal<'a> {
 
 /// Whether the node of this record left, because the others had dropped it.
 fn is_leave(seen: &Seen<'_>) -> bool {
-    seen.is(Kind::Note) && seen.record.text.starts_with(WAS_DROPPED)
+    *seen.fact() == Fact::WasDropped
 }

@@ -176,6 +176,7 @@ pub(super) fn deploys<'a>(drafts: Vec<Draft<'a>>, all: All<'a>) -> Vec<Draft<'a>
         let mut deploy = Draft {
             text: format!("{nodes} {went} within {time}; {outcome}"),
             settled: last + DEPLOY,
+            last_stop: Some(last),
             ..Draft::new(at, "loss", "deploy", end)
         };
 

@@ -4,11 +4,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
-use trunkline_cluster::phrases::{
-    CANNOT_CONNECT, LEAVING, NODES_LISTED, ONE_LISTED, RIGHT_AGAIN, UNREADY, WITHOUT_SELF,
-};
-
 use super::{All, Draft, SKEW, Seen};
+use crate::events::fact::Fact;
 use crate::events::record::Kind;
 
 /// A source may drop a node this long before its stop, or list it this long before its start.
@@ -93,50 +90,51 @@ impl<'a, 'b> Routine<'a, 'b> {
     }
 
     fn has_line(&self, seen: Seen<'_>) -> bool {
-        let text = &*seen.record.text;
-        let what = text.split(" · ").next().unwrap_or_default();
-        let is_name = |word: &&str| word.trim_matches('@').contains('@');
-        let mut named = Vec::from_iter(text.split([' ', ',']).filter(is_name));
-        if named.is_empty() {
-            named.push(seen.node);
-        }
-
         let is_part =
-            |node: &&str| self.stops_of(node).next().is_some() || self.joined.contains_key(node);
-        let is_going = |node: &&str| self.is_going(node, seen.at, LEAD / 4);
-        let begins = |starts: &[&str]| starts.iter().any(|it| what.starts_with(it));
+            |node: &str| self.stops_of(node).next().is_some() || self.joined.contains_key(node);
+        let is_going = |node: &str| self.is_going(node, seen.at, LEAD / 4);
+        let is_unready = |node: &str| match self.joined.get(node) {
+            Some(joined) => seen.at <= joined + LEAD / 4,
+            None => is_going(node) && seen.at + LEAD / 4 >= self.first_stop,
+        };
 
-        if what.ends_with(NODES_LISTED) || what == ONE_LISTED {
-            named.iter().all(is_part)
-        } else if begins(&LEAVING) {
-            named.iter().all(is_going)
-        } else if begins(&UNREADY) {
-            let is_unready = |node: &&str| match self.joined.get(node) {
-                Some(joined) => seen.at <= joined + LEAD / 4,
-                None => is_going(node) && seen.at + LEAD / 4 >= self.first_stop,
-            };
+        match seen.fact() {
+            Fact::Listed { added, absent, .. } => {
+                let is_empty = added.is_empty() && absent.is_empty();
+                added.iter().chain(absent).all(|it| is_part(it))
+                    && (!is_empty || is_part(seen.node))
+            }
+            Fact::Forgotten { peer }
+            | Fact::AskedToLeave { peer }
+            | Fact::Disconnected { peer } => is_going(peer),
+            Fact::Left { .. } | Fact::TakenOut => is_going(seen.node),
             // A failed dial has a `peer` only if its reason passes by itself.
-            let is_lasting = begins(&[CANNOT_CONNECT]) && seen.peer().is_empty();
-            !is_lasting && named.iter().all(is_unready)
-        } else if what == WITHOUT_SELF {
-            let mut later = self.own_lines(seen.node, seen.at..=*self.times.end());
-            // The new agent may log it before its node is back.
-            let is_old =
-                |stop: &Draft<'_>| stop.end.whole_at().is_none() || seen.at <= stop.at + SKEW;
-            self.stops_of(seen.node).any(is_old)
-                || is_part(&seen.node) && later.any(|it| it.starts_with(RIGHT_AGAIN))
-        } else {
-            let mut earlier = self.own_lines(seen.node, *self.times.start()..=seen.at);
-            what == RIGHT_AGAIN
-                && is_part(&seen.node)
-                && earlier.any(|it| it.starts_with(WITHOUT_SELF))
+            Fact::CannotConnect { peer, .. } => !seen.peer().is_empty() && is_unready(peer),
+            Fact::Unhealthy { peer, .. } | Fact::Healthy { peer, .. } => is_unready(peer),
+            fact if is_without_self(fact) => {
+                let mut later = self.own_facts(seen.node, seen.at..=*self.times.end());
+                // The new agent may log it before its node is back.
+                let is_old =
+                    |stop: &Draft<'_>| stop.end.whole_at().is_none() || seen.at <= stop.at + SKEW;
+                self.stops_of(seen.node).any(is_old)
+                    || is_part(seen.node) && later.any(|it| matches!(it, Fact::RightAgain { .. }))
+            }
+            Fact::RightAgain { .. } => {
+                let mut earlier = self.own_facts(seen.node, *self.times.start()..=seen.at);
+                is_part(seen.node) && earlier.any(is_without_self)
+            }
+            _ => false,
         }
     }
 
-    fn own_lines(&self, node: &str, times: RangeInclusive<u64>) -> impl Iterator<Item = &'a str> {
+    fn own_facts(&self, node: &str, times: RangeInclusive<u64>) -> impl Iterator<Item = &'a Fact> {
         let own = self.all.during(times).filter(move |it| it.node == node);
-        own.map(|it| &*it.record.text)
+        own.map(|it| it.fact())
     }
+}
+
+const fn is_without_self(fact: &Fact) -> bool {
+    matches!(fact, Fact::WrongAnswers { without_self, .. } if *without_self)
 }
 
 /// The nodes that `join` adds to a cluster of which `stopped` are replaced. Several may start at
@@ -151,7 +149,7 @@ pub(super) fn newcomers<'a>(
     let starts = near().filter(|it| it.is(Kind::AgentStarted));
     let mut new = BTreeSet::from_iter(starts.map(|it| it.node));
     let earlier = near().take_while(|it| it.index < first);
-    for link in earlier.filter(|it| it.is(Kind::LinkUp) || it.is(Kind::LinkFound)) {
+    for link in earlier.filter(Seen::is_up) {
         new.remove(link.node);
         new.remove(link.peer());
     }

@@ -1,10 +1,9 @@
 //! What the records show of how a node stopped or exited. They never show why: a deploy and
 //! `System.stop(1)` look alike to the peers.
 
-use trunkline_cluster::phrases::THE_NODE;
-
 use super::causes::leaver;
 use super::{All, Draft, SKEW, Seen, words};
+use crate::events::fact::Fact;
 use crate::events::record::{DISCONNECTED, Kind, LEFT, STOPPED, UNFINISHED};
 
 /// Older agents record a `leave` and a stop alike.
@@ -54,10 +53,9 @@ pub(super) fn describe(
         format!("{node} began to stop, and after {time}")
     });
 
-    let exit = exit.map(|it| {
-        let what = it.record.text.split(" · ").next().unwrap_or_default();
-        let has_failed = it.is(Kind::Crashed) || it.record.warning;
-        (what.strip_prefix(THE_NODE).unwrap_or(what), has_failed)
+    let exit = exit.and_then(|it| match it.fact() {
+        Fact::Exit { how } => Some((how, it.is(Kind::Crashed) || it.record.warning)),
+        _ => None,
     });
 
     Some(match (unfinished, exit) {
@@ -109,6 +107,10 @@ fn lacks_code(losses: &[Seen<'_>]) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use trunkline_cluster::ClusterEvent;
+    use trunkline_cluster::planned::Exit;
+
+    use super::super::tests::written;
     use super::super::{Deploys, fold, in_order};
     use super::*;
     use crate::events::record::{CLOSED, Record};
@@ -125,13 +127,9 @@ mod tests {
         }
     }
 
-    fn exit(at_ms: u64, how: &str) -> Record {
-        Record {
-            peer: "b".into(),
-            text: format!("the node ended with {how} · b").into(),
-            warning: how != "exit code 0",
-            ..Record::new(at_ms, Kind::PeerExited)
-        }
+    fn exit(at_ms: u64, status: i32) -> Record {
+        let (peer, exit) = ("b@_".parse().unwrap(), Exit { status, dump: None });
+        written(at_ms, &ClusterEvent::PeerExited { peer, exit })
     }
 
     /// The incidents when `a` and `c` recorded these losses, and both the exit.
@@ -146,6 +144,7 @@ mod tests {
             records
                 .map(|(node, it)| Seen::new(node, it.at_ms, it))
                 .collect(),
+            [].into(),
         );
         let incidents = fold(&seen, Deploys::Folded, 5).into_iter();
         incidents
@@ -164,7 +163,7 @@ mod tests {
             )]
         );
         assert_eq!(
-            told(codes, Some(exit(100_010, "signal 9"))),
+            told(codes, Some(exit(100_010, -9))),
             [format!(
                 "{unfinished} it ended with signal 9, without a report that the stop had finished; not back"
             )]
@@ -183,22 +182,22 @@ mod tests {
     #[test]
     fn exit_that_peers_noted_is_the_cause_also_after_a_slow_dump() {
         assert_eq!(
-            told([None; 2], Some(exit(160_000, "exit code 1"))),
+            told([None; 2], Some(exit(160_000, 1))),
             ["crash: b crashed: it ended with exit code 1; not back"]
         );
         assert_eq!(
-            told([Some(STOPPED); 2], Some(exit(100_010, "exit code 1"))),
+            told([Some(STOPPED); 2], Some(exit(100_010, 1))),
             ["crash: b stopped with an error: it ended with exit code 1; not back"]
         );
         assert_eq!(
-            told([None; 2], Some(exit(100_010, "exit code 0"))),
+            told([None; 2], Some(exit(100_010, 0))),
             ["ended: b ended with exit code 0; not back"]
         );
     }
 
     #[test]
     fn earlier_exit_explains_no_loss() {
-        let told = told([Some(STOPPED); 2], Some(exit(90_000, "signal 9")));
+        let told = told([Some(STOPPED); 2], Some(exit(90_000, -9)));
         assert_eq!(
             told,
             [

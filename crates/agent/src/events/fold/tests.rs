@@ -9,8 +9,89 @@ mod paths;
 mod removals;
 mod stops;
 
+use trunkline_cluster::ClusterEvent;
+use trunkline_cluster::planned::Exit;
+use trunkline_proto::{NodeName, Reason};
+use trunkline_reconcile::Event as Engine;
+use trunkline_reconcile::evidence::TopologyId;
+
 use super::*;
+use crate::events::line;
 use crate::events::record::{CLOSED, LEFT, STOPPING, TIMEOUT};
+
+/// The node that the scenarios call `alive`.
+fn name(alive: &str) -> NodeName {
+    format!("{alive}@_").parse().unwrap()
+}
+
+fn web() -> TopologyId {
+    TopologyId("web".to_owned())
+}
+
+/// What the agent records of `event`, with names as [`name`] takes them.
+pub(super) fn written(at_ms: u64, event: &ClusterEvent) -> Record {
+    let (record, _) = line::record(at_ms, event, false, None);
+    let json = serde_json::to_string(&record).unwrap();
+    serde_json::from_str(&json.replace("@_", "")).unwrap()
+}
+
+/// A line for [`parse`].
+fn recorded(ms: u64, node: &str, record: &Record) -> String {
+    let json = serde_json::to_string(record).unwrap();
+    let json = json.replace(' ', "\\u0020").replace(';', "\\u003b");
+    format!("{ms} {node} json {json}")
+}
+
+fn said(ms: u64, node: &str, event: ClusterEvent) -> String {
+    recorded(ms, node, &written(0, &event))
+}
+
+fn logged(ms: u64, node: &str, event: Engine) -> String {
+    said(ms, node, ClusterEvent::Engine(event))
+}
+
+fn alerted(ms: u64, node: &str, alert: trunkline_cluster::Alert) -> String {
+    let event = ClusterEvent::Alert {
+        node: name(node),
+        alert,
+    };
+    said(ms, node, event)
+}
+
+fn cannot_connect(peer: &str, reason: Reason) -> Engine {
+    let peer = name(peer);
+    Engine::CannotConnect { peer, reason }
+}
+
+fn not_started() -> Reason {
+    Reason::NotRegistered {
+        alive: "app".to_owned(),
+        registered: Vec::new(),
+        more: 0,
+    }
+}
+
+/// The events that [`parse`] knows by a word. `what` is a peer.
+fn event(node: &str, word: &str, what: &str) -> Option<ClusterEvent> {
+    let exit = Exit {
+        status: -9,
+        dump: None,
+    };
+    Some(match word {
+        "cannot_connect" => ClusterEvent::Engine(cannot_connect(what, not_started())),
+        "waiting" => ClusterEvent::Waiting { node: name(node) },
+        "was_dropped" => ClusterEvent::WasDropped { node: name(node) },
+        "crashed" => ClusterEvent::Crashed {
+            node: node.to_owned(),
+            exit,
+        },
+        "peer_killed" => ClusterEvent::PeerExited {
+            peer: name(what),
+            exit,
+        },
+        _ => return None,
+    })
+}
 
 /// Records are separated by `;` or by lines. Each is `MS NODE WHAT [PEER] [WORD…]`.
 fn parse(text: &str) -> Vec<(&str, Record)> {
@@ -21,7 +102,15 @@ fn parse(text: &str) -> Vec<(&str, Record)> {
 fn parse_line(line: &str) -> (&str, Record) {
     let words: Vec<&str> = line.split_whitespace().collect();
     let word = |n: usize| words.get(n).copied().unwrap_or_default();
-    let mut record = Record::new(1_000_000 + word(0).parse::<u64>().unwrap(), Kind::LinkDown);
+    let at_ms = 1_000_000 + word(0).parse::<u64>().unwrap();
+    if word(2) == "json" {
+        let record = serde_json::from_str(word(3)).unwrap();
+        return (word(1), Record { at_ms, ..record });
+    } else if let Some(event) = event(word(1), word(2), word(3)) {
+        return (word(1), written(at_ms, &event));
+    }
+
+    let mut record = Record::new(at_ms, Kind::LinkDown);
     let (peer, text, code) = match word(2) {
         "timeout" => (word(3), TIMEOUT, ""),
         "closed" => (word(3), CLOSED, ""),
@@ -31,14 +120,12 @@ fn parse_line(line: &str) -> (&str, Record) {
             match record.event {
                 Kind::LinkUp | Kind::LinkFound => (word(3), "", ""),
                 Kind::Detached => ("", "not attached", word(3)),
-                Kind::Crashed => ("", "the node ended with signal 9 · x · look", ""),
                 Kind::Alarm | Kind::AlarmOver => (word(4), word(3), word(3)),
-                _ => (word(4), word(3), word(5)),
+                _ => ("", "", ""),
             }
         }
     };
-    (record.peer, record.text, record.code) =
-        (peer.into(), text.replace('+', " ").into(), code.into());
+    (record.peer, record.text, record.code) = (peer.into(), text.into(), code.into());
 
     record.ms = word(3)
         .parse()
@@ -55,11 +142,7 @@ fn parse_line(line: &str) -> (&str, Record) {
         .into();
     }
 
-    if record.event == Kind::PeerExited {
-        record.text = format!("the node ended with {} · {peer}", record.text).into();
-    }
-    record.warning =
-        matches!(record.event, Kind::Alarm | Kind::PeerExited) || text.starts_with("cannot");
+    record.warning = record.event == Kind::Alarm;
 
     record.was_listed = words.contains(&"was_listed");
     record.listed = Some(!words.contains(&"unlisted") && !record.was_listed);
@@ -70,10 +153,16 @@ fn parse_line(line: &str) -> (&str, Record) {
 }
 
 fn fold_with(records: &[(&str, Record)], deploys: Deploys) -> Vec<Incident> {
+    fold_without(&[], records, deploys)
+}
+
+/// The agents of `gone` give no answer.
+fn fold_without(gone: &[&str], records: &[(&str, Record)], deploys: Deploys) -> Vec<Incident> {
     let seen = records
         .iter()
         .map(|(node, it)| Seen::new(node, it.at_ms, it));
-    fold(&in_order(seen.collect()), deploys, 5)
+    let gone = gone.iter().copied().collect();
+    fold(&in_order(seen.collect(), gone), deploys, 5)
 }
 
 /// The texts of the incidents, with `!` before each warning.
@@ -174,7 +263,7 @@ fn recorded_freeze_is_only_silence_without_the_pause() {
 #[test]
 fn frozen_node_is_the_cause_of_its_time_outs() {
     let own = "10000 b alarm node_silent; 20000 a alarm link_stalled b; 61000 b detached timeout; 85100 b attached
-        85200 b alarm_over node_silent; 85200 b paused 85000; 70000 a log cannot+connect b";
+        85200 b alarm_over node_silent; 85200 b paused 85000; 70000 a cannot_connect b";
     check(
         &format!("{FREEZE}; {own}; {B_RETURNS}"),
         &[
@@ -224,7 +313,7 @@ fn pause_has_its_alarm() {
 #[test]
 fn pause_of_an_agent_has_its_length_and_does_not_claim_that_of_the_node() {
     check(
-        "25000 b suspended 25200; 25001 b note was+suspended",
+        "25000 b suspended 25200; 25001 b note",
         &["! the agent of b was paused for 25 s, perhaps with its node or host"],
     );
 }
@@ -411,7 +500,7 @@ fn unrelated_incidents_stay_apart() {
 #[test]
 fn planned_stop_is_no_warning_unless_it_costs_other_links() {
     let stop =
-        "0 a closed b planned; 0 b disconnect a leaving; 1 c closed b; 500 a log cannot+connect b";
+        "0 a closed b planned; 0 b disconnect a leaving; 1 c closed b; 500 a cannot_connect b";
     check(stop, &["b stopped in order"]);
     check(
         &format!("{stop}; 5 a disconnect c; 900 a link_up c"),
@@ -465,29 +554,33 @@ fn lines_of_one_kind_are_counted() {
         "0 a alarm link_saturated c; 900 b alarm link_saturated c",
         &["! a and b: link_saturated"],
     );
-    let dead = (0..5000).map(|n| format!("{n} a log cannot+connect+·+p{n} p{n}\n"));
+    let dead = (0..5000).map(|n| format!("{n} a cannot_connect p{n}\n"));
     let records = String::from_iter(dead);
-    check(
-        &records,
-        &["! a cannot connect to p0, p1 and 4998 more nodes"],
-    );
+    let (why, fix) = (not_started(), not_started().cure());
+    let text =
+        format!("! a cannot connect to p0, p1 and 4998 more nodes (not_registered): {why} · {fix}");
+    check(&records, &[&text]);
     let incident = &fold_with(&parse(&records), Deploys::Folded)[0];
     assert_eq!((incident.events.len(), incident.omitted), (5, 4995));
     check(
-        "0 a agent_started; 5 b agent_started; 9 a note waiting",
+        "0 a agent_started; 5 b agent_started; 9 a waiting",
         &["the agents of a and b started"],
     );
 }
 
 #[test]
 fn line_about_a_peer_begins_with_the_listed_node() {
-    for line in [
-        "calls itself c (name_mismatch), using that name · b",
-        "fails its health check: refused · b (web) · an existing link stays",
-        "passes its health check again · b (web)",
-    ] {
-        let record = format!("0 a log {}", line.replace(' ', "+"));
-        check(&record, &[&format!("a: b {line}")]);
+    let (peer, actual, why) = (|| name("b"), name("c"), "refused".to_owned());
+    #[rustfmt::skip]
+    let events = [
+        Engine::RealName { listed: peer(), actual },
+        Engine::Unhealthy { topology: web(), peer: peer(), why },
+        Engine::Healthy { topology: web(), peer: peer() },
+    ];
+    for event in events {
+        let line = event.to_string().replace("@_", "");
+        let told = texts(&parse(&logged(0, "a", event))).concat();
+        assert_eq!(told.trim_start_matches("! "), format!("a: b {line}"));
     }
 }
 

@@ -157,6 +157,8 @@ mod tests {
             over_after_ms: whole_after_ms,
             events: Vec::new(),
             omitted: 0,
+            is_open: false,
+            last_stop_ms: None,
             last_ms: 1000,
             settled_ms: 7000,
             keys: keys.to_vec(),

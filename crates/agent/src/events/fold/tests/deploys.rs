@@ -1,29 +1,17 @@
-//! `a` and `b` are replaced by `c` and `d`, and only the records of these are left. The lines are
-//! the engine's own.
+//! `a` and `b` are replaced by `c` and `d`, and only the records of these are left.
 
-use trunkline_proto::{NodeName, Reason};
-use trunkline_reconcile::evidence::TopologyId;
-use trunkline_reconcile::{Alarm, Event};
+use trunkline_reconcile::{Alarm, Membership};
 
-use super::{parse, texts};
-use crate::events::record::{Kind, Record};
+use super::*;
 
 const LINKS: &str =
-    "0 c@h agent_started; 1000 c@h link_up a@h; 1010 c@h link_up b@h; 12000 c@h closed a@h planned
-    18000 d@h agent_started; 19000 d@h link_up b@h; 19000 c@h link_up d@h; 19001 d@h link_up c@h
-    30000 c@h closed b@h planned; 30000 d@h closed b@h planned";
+    "0 c agent_started; 1000 c link_up a; 1010 c link_up b; 12000 c closed a planned
+    18000 d agent_started; 19000 d link_up b; 19000 c link_up d; 19001 d link_up c
+    30000 c closed b planned; 30000 d closed b planned";
 
-fn name(alive: &str) -> NodeName {
-    format!("{alive}@h").parse().unwrap()
-}
-
-fn topology() -> TopologyId {
-    TopologyId("web".to_owned())
-}
-
-fn listed(added: &[&str], absent: &[&str]) -> Event {
-    Event::Listed {
-        topology: topology(),
+fn listed(added: &[&str], absent: &[&str]) -> Engine {
+    Engine::Listed {
+        topology: web(),
         added: added.iter().copied().map(name).collect(),
         again: Vec::new(),
         absent: absent.iter().copied().map(name).collect(),
@@ -31,39 +19,20 @@ fn listed(added: &[&str], absent: &[&str]) -> Event {
     }
 }
 
-fn without_self() -> Event {
-    let topology = topology();
+fn without_self() -> Engine {
+    let topology = web();
     let alarm = Alarm::WithoutSelf;
-    Event::Alarm { topology, alarm }
-}
-
-fn cannot_connect(alive: &str, reason: Reason) -> Event {
-    let peer = name(alive);
-    Event::CannotConnect { peer, reason }
-}
-
-fn not_started() -> Reason {
-    Reason::NotRegistered {
-        alive: "app".to_owned(),
-        registered: Vec::new(),
-        more: 0,
-    }
+    Engine::Alarm { topology, alarm }
 }
 
 /// The incidents if the agent of `c` also logs these events at these seconds.
-fn with(events: &[(u64, Event)]) -> Vec<String> {
-    let mut records = parse(LINKS);
-    for (second, event) in events {
-        let mut record = Record::new(1_000_000 + second * 1000, Kind::Log);
-        (record.text, record.warning) = (event.to_string().into(), event.is_warning());
-        if let Event::CannotConnect { peer, reason } = event
-            && !reason.is_lasting()
-        {
-            record.peer = peer.as_str().into();
-        }
-        records.push(("c@h", record));
-    }
-    texts(&records)
+fn with(events: &[(u64, Engine)]) -> Vec<String> {
+    let lines = events.iter();
+    let lines = lines.map(|(second, event)| logged(second * 1000, "c", event.clone()));
+    texts(&parse(&format!(
+        "{LINKS}; {}",
+        Vec::from_iter(lines).join(";")
+    )))
 }
 
 #[track_caller]
@@ -75,20 +44,20 @@ fn assert_one_calm_entry(texts: &[String], end: &str) {
 #[test]
 fn deploy_with_new_names_is_one_calm_entry() {
     let a = || name("a");
-    let topology = topology();
+    let topology = web();
     let texts = with(&[
         (0, without_self()),
-        (11, Event::AlarmOver { topology }),
+        (11, Engine::AlarmOver { topology }),
         (11, listed(&[], &["a"])),
-        (11, Event::AskedToLeave { peer: a() }),
-        (11, Event::Disconnecting { peer: a() }),
+        (11, Engine::AskedToLeave { peer: a() }),
+        (11, Engine::Disconnecting { peer: a() }),
         (17, listed(&["d"], &[])),
         (18, cannot_connect("d", not_started())),
         (29, listed(&[], &["b"])),
-        (41, Event::Forgotten { peer: a() }),
-        (59, Event::Forgotten { peer: name("b") }),
+        (41, Engine::Forgotten { peer: a() }),
+        (59, Engine::Forgotten { peer: name("b") }),
     ]);
-    assert_one_calm_entry(&texts, "c@h and d@h joined");
+    assert_one_calm_entry(&texts, "c and d joined");
 }
 
 #[test]
@@ -158,13 +127,14 @@ fn trouble_during_a_deploy_keeps_its_line() {
         (18, cannot_connect("other", not_started())),
         (90, cannot_connect("d", not_started())),
         (29, listed(&[], &["b", "other"])),
-        (41, Event::Forgotten { peer: name("d") }),
+        (41, Engine::Forgotten { peer: name("d") }),
         (900, listed(&[], &["b"])),
     ] {
         let line = match &event {
-            Event::CannotConnect { peer, reason } => format!("to {peer} ({})", reason.code()),
+            Engine::CannotConnect { peer, reason } => format!("to {peer} ({})", reason.code()),
             other => other.to_string(),
         };
+        let line = line.replace("@_", "").replace("our own node", "that node");
         let texts = with(&[(second, event)]);
         assert!(texts.concat().contains(&line), "{line}: {texts:#?}");
     }
@@ -172,38 +142,62 @@ fn trouble_during_a_deploy_keeps_its_line() {
 
 #[test]
 fn trouble_of_a_node_that_is_back_under_its_name_keeps_its_line() {
-    let restarts = "0 c@h closed a@h planned; 9000 c@h link_up a@h; 30000 c@h closed b@h planned; 39000 c@h link_up b@h";
-    let rollback = "200000 c@h closed a@h planned; 209000 c@h link_up a@h";
-    let unhealthy = "c@h log fails+its+health+check:+refused+·+a@h+(web)";
-    let draining = "a@h log our+own+node+is+draining";
-    let unlisted = format!(
-        "a@h log {}",
-        without_self().to_string().replace([' ', ';'], "+")
-    );
+    let restarts =
+        "0 c closed a planned; 9000 c link_up a; 30000 c closed b planned; 39000 c link_up b";
+    let rollback = "200000 c closed a planned; 209000 c link_up a";
+    let unhealthy = |ms| {
+        let (topology, peer, why) = (web(), name("a"), "refused".to_owned());
+        logged(
+            ms,
+            "c",
+            Engine::Unhealthy {
+                topology,
+                peer,
+                why,
+            },
+        )
+    };
+    let draining = |ms| {
+        let (node, membership) = (name("a"), Membership::Draining);
+        logged(ms, "a", Engine::Membership { node, membership })
+    };
+    let unlisted = |ms| logged(ms, "a", without_self());
+    let right_again = logged(20_000, "a", Engine::AlarmOver { topology: web() });
 
     for (more, is_calm) in [
-        (format!("5000 {unhealthy}"), true),
-        (format!("12000 {unhealthy}"), true),
-        (format!("100000 {unhealthy}"), false),
-        (format!("100000 {unhealthy}; {rollback}"), false),
-        (format!("205000 {unhealthy}; {rollback}"), true),
-        (format!("0 {draining}"), true),
-        (format!("100000 {draining}"), false),
-        (format!("0 {unlisted}"), true),
-        (format!("8000 {unlisted}"), false),
-        (
-            format!("8000 {unlisted}; 20000 a@h log the+answers+look+right+again"),
-            true,
-        ),
-        ("100 a@h agent_stopped; 8000 a@h agent_started".into(), true),
-        ("100000 a@h agent_stopped".into(), false),
+        (unhealthy(5000), true),
+        (unhealthy(12_000), true),
+        (unhealthy(100_000), false),
+        (format!("{}; {rollback}", unhealthy(100_000)), false),
+        (format!("{}; {rollback}", unhealthy(205_000)), true),
+        (draining(0), true),
+        (draining(100_000), false),
+        (unlisted(0), true),
+        (unlisted(8000), false),
+        (format!("{}; {right_again}", unlisted(8000)), true),
+        ("100 a agent_stopped; 8000 a agent_started".into(), true),
+        ("100000 a agent_stopped".into(), false),
     ] {
-        let all = format!("{restarts}; {more}");
-        let mut records = parse(&all);
-        for (_, record) in &mut records {
-            record.warning = record.event == Kind::Log && !record.text.ends_with("right again");
-        }
-        let texts = texts(&records);
+        let texts = texts(&parse(&format!("{restarts}; {more}")));
         assert_eq!(texts.len() == 1, is_calm, "{more}: {texts:#?}");
     }
+}
+
+#[test]
+fn long_deploy_shows_its_last_stop() {
+    let restart = |n: u64| {
+        let (node, at) = (["a", "b"][n as usize % 2], n * 200_000);
+        format!(
+            "{at} c closed {node} planned; {} c link_up {node};",
+            at + 9000
+        )
+    };
+    let records = String::from_iter((0..9).map(restart));
+    let [deploy] = &fold_with(&parse(&records), Deploys::Folded)[..] else {
+        panic!("not one incident");
+    };
+    assert_eq!(deploy.last_stop_ms, Some(deploy.at_ms + 1_600_000));
+    let times = Vec::from_iter(deploy.events.iter().map(|it| it.at_ms - deploy.at_ms));
+    assert_eq!(times[3..], [1_600_000, 1_609_000]);
+    assert_eq!(deploy.omitted, 13);
 }

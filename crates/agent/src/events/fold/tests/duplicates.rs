@@ -1,28 +1,40 @@
 //! Two nodes with one name.
 
+use std::net::IpAddr;
+
+use trunkline_cluster::Alert;
+
 use super::*;
 
 const TURNS: &str =
     "0 a wait_pending b; 1 a link_up b; 5 c disconnect a; 5 a closed c; 900 a link_up c
     4000 a closed b; 4500 a link_up b";
-const REPORT: &str = "two nodes have the name b: one at x, and one at y · b · rename one";
-const CAUSE: &str = "! two nodes have the name b: one at x, and one at y, so 3 links fell";
+const CAUSE: &str =
+    "! two nodes have the name b: one at 10.0.0.1, and one at 10.0.0.2, so 3 links fell";
 
-/// The texts after `a` has reported the name in a record of this kind.
-fn after_report(kind: Kind, prefix: &str, more: &str) -> Vec<String> {
-    let records = format!("1500 a alarm duplicate_name b; {TURNS}; {more}");
-    let mut records = parse(&records);
-    records[0].1.event = kind;
-    records[0].1.text = format!("{prefix}{REPORT}").into();
-    texts(&records)
+fn reason() -> Reason {
+    let places = [1, 2].map(|n| IpAddr::from([10, 0, 0, n]));
+    Reason::duplicate_name(&name("b"), places)
+}
+
+fn raised() -> String {
+    let (text, fix) = (reason().to_string(), reason().cure());
+    let event = ClusterEvent::AlarmRaised {
+        code: "duplicate_name",
+        peer: Some("b".to_owned()),
+        line: format!("alarm (duplicate_name): {text} · b · {fix}"),
+        text,
+        lasted: std::time::Duration::ZERO,
+    };
+    said(1500, "a", event)
 }
 
 #[test]
 fn links_that_fall_while_a_name_is_a_duplicate_are_one_incident() {
-    let alarm = |more| after_report(Kind::Alarm, "alarm (duplicate_name): ", more);
+    let alarm = |more| texts(&parse(&format!("{}; {TURNS}; {more}", raised())));
     assert_eq!(
         alarm(""),
-        [format!("{CAUSE}; no end is recorded · rename one")]
+        [format!("{CAUSE}; no end is recorded · {}", reason().cure())]
     );
 
     let ended = format!("{CAUSE}; whole again after 5 s");
@@ -39,10 +51,18 @@ fn links_that_fall_while_a_name_is_a_duplicate_are_one_incident() {
 }
 
 #[test]
-fn log_lines_of_an_older_agent_name_the_duplicate_too() {
-    let over = "30000 a log two+nodes+no+longer+answer+with+this+name+·+b";
-    assert_eq!(
-        after_report(Kind::Log, "", over),
-        [format!("{CAUSE}; whole again after 5 s")]
+fn alerts_name_the_duplicate_too() {
+    let report = alerted(1500, "a", Alert::Duplicate(name("b"), reason()));
+    let over = alerted(30_000, "a", Alert::DuplicateOver(name("b")));
+    check(
+        &format!("{report}; {TURNS}; {over}"),
+        &[&format!("{CAUSE}; whole again after 5 s")],
     );
+}
+
+#[test]
+fn agent_that_has_gone_keeps_no_duplicate_open() {
+    let records = format!("{}; {TURNS}", raised());
+    let incidents = fold_without(&["a"], &parse(&records), Deploys::Folded);
+    assert!(incidents[0].text.ends_with("fell; whole again after 5 s"));
 }

@@ -1,69 +1,41 @@
-//! Each fault keeps its fix while it lasts, and says when it is over. The lines are those of the
-//! engine.
+//! Each fault keeps its fix while it lasts, and says when it is over.
 
-use trunkline_cluster::ClusterEvent;
-use trunkline_proto::{NodeName, Reason};
-use trunkline_reconcile::evidence::{SourceId, TopologyId, Unknown};
-use trunkline_reconcile::note::Note;
-use trunkline_reconcile::{Alarm, Event, Membership};
+use std::net::IpAddr;
+use std::time::Duration;
+
+use trunkline_cluster::Alert;
+use trunkline_reconcile::evidence::{SourceId, Unknown};
+use trunkline_reconcile::healing::{Hold, Path};
+use trunkline_reconcile::note::{Note, NoteKind};
+use trunkline_reconcile::{Alarm, Membership};
 
 use super::*;
-use crate::events::recorder::timeline_kind;
 
 const COOKIES: &str = "(cookie_mismatch): the cookies differ";
 
 fn c() -> NodeName {
-    "c@h".parse().unwrap()
-}
-
-fn web() -> TopologyId {
-    TopologyId("web".to_owned())
-}
-
-/// A record of `node` for [`parse`], which [`marked`] completes.
-fn log(ms: u64, node: &str, is_warning: bool, is_source: bool, line: &str) -> String {
-    let line = line.replace(' ', "+").replace(';', "¦");
-    let code = if is_source { "source" } else { "-" };
-    let mark = if is_warning { "!" } else { "" };
-    format!("{ms} {node} log {mark}{line} - {code}")
-}
-
-fn logged(ms: u64, node: &str, event: Event) -> String {
-    let event = ClusterEvent::Engine(event);
-    let is_source = timeline_kind(&event) == "source";
-    log(ms, node, event.is_warning(), is_source, &event.to_string())
-}
-
-fn marked(records: &str) -> Vec<(&str, Record)> {
-    let mut records = parse(records);
-    for (_, record) in &mut records {
-        record.warning |= record.text.starts_with('!');
-        record.text = record.text.trim_start_matches('!').replace('¦', ";").into();
-        record.peer = record.peer.trim_start_matches('-').into();
-    }
-    records
+    name("c")
 }
 
 fn first(records: &str) -> Incident {
-    fold_with(&marked(records), Deploys::Folded).remove(0)
+    fold_with(&parse(records), Deploys::Folded).remove(0)
 }
 
 fn refused(ms: u64, node: &str, peer: &str) -> String {
-    let (peer, reason) = (peer.parse().unwrap(), Reason::CookieMismatch);
-    logged(ms, node, Event::CannotConnect { peer, reason })
+    logged(ms, node, cannot_connect(peer, Reason::CookieMismatch))
 }
 
-fn source_failed() -> Event {
+fn source_failed() -> Engine {
     let why = Unknown::new("no such file".into(), "write it".into());
-    Event::SourceFailed {
+    Engine::SourceFailed {
         source: SourceId("web/file".into()),
         why,
         has_answered: true,
     }
 }
 
-fn listed_again() -> Event {
-    Event::Listed {
+fn listed_again() -> Engine {
+    Engine::Listed {
         topology: web(),
         added: Vec::new(),
         again: vec![c()],
@@ -72,49 +44,52 @@ fn listed_again() -> Event {
     }
 }
 
-fn own(membership: Membership) -> Event {
-    let node = "a@h".parse().unwrap();
-    Event::Membership { node, membership }
+fn own(membership: Membership) -> Engine {
+    let node = name("a");
+    Engine::Membership { node, membership }
 }
 
-/// The record of `a@h` at 82 s that ends the fault. A new event must be added here: a warning needs
+/// The record of `a` at 82 s that ends the fault. A new event must be added here: a warning needs
 /// an end in `faults.rs`, and a sample in the test below.
-fn end_of(event: &Event) -> Option<String> {
+fn end_of(event: &Engine) -> Option<String> {
     let topology = web();
     let end = match event.clone() {
-        Event::SourceFailed { source, .. } => Event::SourceRecovered { source },
-        Event::Alarm { .. } => Event::AlarmOver { topology },
-        Event::Guarded { .. } | Event::UnlistedButConnected { .. } => listed_again(),
-        Event::Unhealthy { peer, .. } => Event::Healthy { topology, peer },
-        Event::CannotConnect { peer, .. } => Event::Forgotten { peer },
-        Event::Left { .. } | Event::LeaveFailed { .. } => Event::Returned { topology },
-        Event::Membership { .. } | Event::ConnectedAfterLeave { .. } => own(Membership::Joined),
-        Event::Note { .. } => {
-            let line = event.to_string().replace(' ', "+").replace(';', "¦");
-            return Some(format!("82000 a@h note no+longer+so:+{line} - note_over"));
+        Engine::SourceFailed { source, .. } => Engine::SourceRecovered { source },
+        Engine::Alarm { .. } => Engine::AlarmOver { topology },
+        Engine::Guarded { .. } | Engine::UnlistedButConnected { .. } => listed_again(),
+        Engine::Unhealthy { peer, .. } => Engine::Healthy { topology, peer },
+        Engine::CannotConnect { peer, .. } => Engine::Forgotten { peer },
+        Engine::Left { .. } | Engine::LeaveFailed { .. } => Engine::Returned { topology },
+        Engine::Membership { .. } | Engine::ConnectedAfterLeave { .. } => own(Membership::Joined),
+        Engine::Note { note, .. } if matches!(note.kind, NoteKind::Unlisted(_)) => {
+            Engine::Forgotten { peer: c() }
+        }
+        Engine::Note { .. } => {
+            let over = line::note_over(0, event.to_string().into());
+            return Some(recorded(82_000, "a", &over));
         }
         // A link has records of its own.
-        Event::Connected { .. } | Event::Lost { .. } => return None,
-        Event::SourceRecovered { .. }
-        | Event::Listed { .. }
-        | Event::AlarmOver { .. }
-        | Event::Foreign { .. }
-        | Event::Healthy { .. }
-        | Event::RealName { .. }
-        | Event::Forgotten { .. }
-        | Event::AskedToLeave { .. }
-        | Event::Disconnecting { .. }
-        | Event::NobodyLeaves
-        | Event::Returned { .. }
-        | Event::Frozen { .. } => return None,
+        Engine::Connected { .. } | Engine::Lost { .. } => return None,
+        Engine::SourceRecovered { .. }
+        | Engine::Listed { .. }
+        | Engine::AlarmOver { .. }
+        | Engine::Foreign { .. }
+        | Engine::Healthy { .. }
+        | Engine::RealName { .. }
+        | Engine::Forgotten { .. }
+        | Engine::AskedToLeave { .. }
+        | Engine::Disconnecting { .. }
+        | Engine::NobodyLeaves
+        | Engine::Returned { .. }
+        | Engine::Frozen { .. } => return None,
     };
-    Some(logged(82_000, "a@h", end))
+    Some(logged(82_000, "a", end))
 }
 
 /// `begin` is at 0 s, and `end` at 82 s.
 #[track_caller]
 fn assert_ends(begin: &str, fix: &str, end: &str) {
-    let others = "9000 a@h link_up x@h; 9500 x@h attached; 9600 a@h alarm_over other";
+    let others = "9000 a link_up x; 9500 x attached; 9600 a alarm_over other";
     let open = first(&format!("{begin}; {others}"));
     assert!(open.text.ends_with(fix), "{open:?}");
     assert_eq!(open.over_after_ms, None, "{open:?}");
@@ -128,11 +103,11 @@ fn assert_ends(begin: &str, fix: &str, end: &str) {
 #[test]
 fn each_fault_of_the_engine_has_its_fix_until_it_ends() {
     let (missing, size, why) = (3, 4, String::new);
-    let alarm = |alarm| Event::Alarm {
+    let alarm = |alarm| Engine::Alarm {
         topology: web(),
         alarm,
     };
-    let note = |note| Event::Note {
+    let note = |note| Engine::Note {
         source: SourceId("web/dns".into()),
         note,
     };
@@ -143,57 +118,73 @@ fn each_fault_of_the_engine_has_its_fix_until_it_ends() {
         alarm(Alarm::WithoutSelf),
         alarm(Alarm::Shrunk { missing, size }),
         alarm(Alarm::TooFew { expected: 3 }),
-        Event::Guarded { topology: web(), missing, size },
-        Event::UnlistedButConnected { peer: c() },
-        Event::Unhealthy { topology: web(), peer: c(), why: why() },
-        Event::CannotConnect { peer: c(), reason: Reason::CookieMismatch },
-        Event::Left { topology: web(), disconnects: true },
-        Event::LeaveFailed { topology: web(), why: why() },
+        Engine::Guarded { topology: web(), missing, size },
+        Engine::UnlistedButConnected { peer: c() },
+        Engine::Unhealthy { topology: web(), peer: c(), why: why() },
+        Engine::CannotConnect { peer: c(), reason: Reason::CookieMismatch },
+        Engine::Left { topology: web(), disconnects: true },
+        Engine::LeaveFailed { topology: web(), why: why() },
         own(Membership::Draining),
         own(Membership::Left),
-        Event::ConnectedAfterLeave { peer: c() },
+        Engine::ConnectedAfterLeave { peer: c() },
     ];
     for fault in faults {
         let (line, end) = (fault.to_string(), end_of(&fault).unwrap());
         let (_, fix) = line.rsplit_once(" · ").unwrap();
-        assert_ends(&logged(0, "a@h", fault), fix, &end);
+        assert_ends(&logged(0, "a", fault), fix, &end);
     }
     for fault in [
         note(Note::with_fix("h is skipped", "rename it")),
         note("h is skipped; rename it".to_owned().into()),
     ] {
         let end = end_of(&fault).unwrap();
-        assert_ends(&logged(0, "a@h", fault), "rename it", &end);
+        assert_ends(&logged(0, "a", fault), "rename it", &end);
     }
 }
 
 #[test]
 fn each_alert_and_alarm_has_its_fix_until_it_ends() {
-    let linked = "82000 b@h link_up c@h";
-    let apart = "b@h and c@h can't connect";
-    let repaired = log(82_000, "a@h", false, false, "b@h and c@h can connect again");
-    let unique = "two nodes no longer answer with this name · c@h";
-    let unique = log(82_000, "a@h", false, false, unique);
+    let linked = "82000 b link_up c";
+    let path = || Path::new(name("b"), c());
+    let (paths, causes) = (vec![path()], Vec::new());
+    let twice = Reason::duplicate_name(&c(), [IpAddr::from([10, 0, 0, 1]); 2]);
+    let kept_out = Reason::KeptOut { cause: "so".into() };
+    let alert = |alert| ClusterEvent::Alert {
+        node: name("a"),
+        alert,
+    };
     #[rustfmt::skip]
-    let table: [(&str, &str, &str); 8] = [
-        (&format!("{apart}, so the nodes can't all be in one cluster"), "a@h", &repaired),
-        (&format!("a join is held back: {apart}"), "a@h", linked),
-        ("a join is held back: the name of c@h doesn't resolve on b@h", "a@h", linked),
-        (&format!("this node was connected although {apart}, so OTP has cut links"), "a@h", linked),
-        ("b@h can't connect to the visible node g@h, which no source lists", "a@h", "82000 b@h closed g@h unlisted"),
-        ("two nodes have the name c@h", "c@h", &unique),
-        ("cannot connect (kept_out): this node is alone", "c@h", "82000 a@h link_found c@h"),
-        ("not attached (cookie_mismatch): the node refuses the agent's cookie", "a@h", "82000 a@h attached"),
+    let table: [(_, &str); 8] = [
+        (alert(Alert::Broken { paths, causes }), &alerted(82_000, "a", Alert::Repaired(vec![path()]))),
+        (alert(Alert::HeldBack(Hold::Broken(path()))), linked),
+        (alert(Alert::HeldBack(Hold::Unresolved { node: name("b"), peer: c() })), linked),
+        (alert(Alert::DialsByItself(path())), linked),
+        (alert(Alert::Guest { member: name("b"), guest: name("g") }), "82000 b closed g unlisted"),
+        (alert(Alert::Duplicate(c(), twice)), &alerted(82_000, "a", Alert::DuplicateOver(c()))),
+        (ClusterEvent::Engine(cannot_connect("c", kept_out)), "82000 a link_found c"),
+        (ClusterEvent::CookieRefused { node: name("a"), place: "a file".into() }, "82000 a attached"),
     ];
-    for (what, place, end) in table {
-        let line = format!("{what} · {place} · fix it");
-        assert_ends(&log(0, "a@h", true, false, &line), "fix it", end);
+    for (event, end) in table {
+        let line = event.to_string();
+        let (_, fix) = line.rsplit_once(" · ").unwrap();
+        assert_ends(&said(0, "a", event), fix, end);
     }
+}
 
-    let mut records = parse("0 a alarm link_saturated c; 82000 a alarm_over link_saturated c");
-    records[0].1.text = "alarm: full · c · fix it".into();
-    assert_eq!(texts(&records[..1]), ["! a: alarm: full · c · fix it"]);
-    assert_eq!(texts(&records)[0], "! a: alarm: full · c; over after 82 s");
+#[test]
+fn alarm_and_its_end_are_one_incident_from_the_start_of_the_fault() {
+    let raised = ClusterEvent::AlarmRaised {
+        code: "link_stalled",
+        peer: Some("c".into()),
+        text: "stalled".into(),
+        lasted: Duration::from_secs(9),
+        line: "alarm: stalled · c · fix it".into(),
+    };
+    let raised = said(9000, "a", raised);
+    check(&raised, &["! a: alarm: stalled · c · fix it"]);
+    let ended = format!("{raised}; 14000 a alarm_over link_stalled c");
+    check(&ended, &["! a: alarm: stalled · c; over after 14 s"]);
+    assert_eq!(first(&ended).events.len(), 2);
 }
 
 #[test]
@@ -205,11 +196,11 @@ fn failed_dials_name_who_cannot_connect_to_whom() {
         assert_eq!(fix, Reason::CookieMismatch.cure());
         text.replace(&format!(" {COOKIES}"), "")
     };
-    let [a, b, c, d] = ["a@h", "b@h", "c@h", "d@h"];
-    let to_c = "a@h and b@h cannot connect to c@h";
+    let [a, b, c, d] = ["a", "b", "c", "d"];
+    let to_c = "a and b cannot connect to c";
     assert_eq!(told(&[[a, c], [b, c]]), to_c);
     assert_eq!(told(&[[c, a], [c, b], [a, c], [b, c]]), to_c);
-    assert_eq!(told(&[[c, a], [c, b]]), "c@h cannot connect to a@h and b@h");
+    assert_eq!(told(&[[c, a], [c, b]]), "c cannot connect to a and b");
     assert_eq!(
         told(&[[a, c], [b, c], [a, d]]),
         format!("{to_c} (and 1 more like it)")
@@ -218,34 +209,32 @@ fn failed_dials_name_who_cannot_connect_to_whom() {
 
 #[test]
 fn failed_dials_are_over_when_all_their_links_are_up() {
-    let refusals = format!("{}; {}", refused(0, "a@h", "c@h"), refused(5, "b@h", "c@h"));
-    let one = format!("{refusals}; 80000 a@h link_up c@h");
+    let refusals = format!("{}; {}", refused(0, "a", "c"), refused(5, "b", "c"));
+    let one = format!("{refusals}; 80000 a link_up c");
     assert_eq!(first(&one).over_after_ms, None);
     assert_eq!(
-        first(&format!("{one}; 82000 b@h link_up c@h")).text,
-        format!("a@h and b@h cannot connect to c@h {COOKIES}; back after 82 s")
+        first(&format!("{one}; 82000 b link_up c")).text,
+        format!("a and b cannot connect to c {COOKIES}; back after 82 s")
     );
 
-    let unwatched = first(&format!("{one}; 81000 b@h agent_stopped"));
+    let unwatched = first(&format!("{one}; 81000 b agent_stopped"));
     assert!(unwatched.text.ends_with("differ; no longer reported"));
     assert_eq!(unwatched.over_after_ms, None);
 }
 
 #[test]
 fn order_to_start_a_node_goes_when_it_runs_with_another_fault() {
-    let line = "cannot connect (not_registered): no such node · c@h · start the node";
-    let absent = log(0, "a@h", true, false, line);
-    let records = format!("{absent}; {}", refused(20_000, "a@h", "c@h"));
-    let told = texts(&marked(&records));
+    let records = format!("0 a cannot_connect c; {}", refused(20_000, "a", "c"));
+    let told = texts(&parse(&records));
     assert!(told[0].ends_with("node; no longer reported"), "{told:?}");
     assert!(told[1].ends_with(Reason::CookieMismatch.cure()), "{told:?}");
 }
 
 #[test]
 fn restart_of_the_agent_ends_no_fault_and_keeps_the_fix_of_one_that_it_reports_again() {
-    let failed = |ms| logged(ms, "a@h", source_failed());
-    let stopped = format!("{}; 20000 a@h agent_stopped", failed(0));
-    let restarted = format!("{stopped}; 30000 a@h agent_started");
+    let failed = |ms| logged(ms, "a", source_failed());
+    let stopped = format!("{}; 20000 a agent_stopped", failed(0));
+    let restarted = format!("{stopped}; 30000 a agent_started");
     for (records, ending) in [
         (stopped, "web/file · write it"),
         (restarted.clone(), "web/file; no longer reported"),
@@ -260,10 +249,10 @@ fn restart_of_the_agent_ends_no_fault_and_keeps_the_fix_of_one_that_it_reports_a
 
 #[test]
 fn loss_is_over_when_its_node_is_no_longer_listed() {
-    let forgotten = logged(82_000, "a@h", Event::Forgotten { peer: c() });
+    let forgotten = logged(82_000, "a", Engine::Forgotten { peer: c() });
     for (loss, ending) in [
-        ("0 a@h closed c@h", "; not back, and no longer listed"),
-        ("0 a@h timeout c@h", "and no source lists c@h any more"),
+        ("0 a closed c", "; not back, and no longer listed"),
+        ("0 a timeout c", "and no source lists c any more"),
     ] {
         assert_eq!(first(loss).over_after_ms, None);
         let incident = first(&format!("{loss}; {forgotten}"));
@@ -311,33 +300,78 @@ fn node_that_only_closed_the_connection_of_its_agent_has_not_ended() {
 
 #[test]
 fn removal_of_a_topology_ends_only_its_own_faults() {
-    let failed = logged(0, "a@h", source_failed());
-    let begin = format!("{failed}; 5000 a@h note other - topology_removed");
-    assert_ends(&begin, "write it", "82000 a@h note web - topology_removed");
+    let failed = logged(0, "a", source_failed());
+    let removed = |ms, name| recorded(ms, "a", &line::topology_removed(0, name));
+    let begin = format!("{failed}; {}", removed(5000, "other"));
+    assert_ends(&begin, "write it", &removed(82_000, "web"));
 }
 
 #[test]
 fn peer_that_has_left_the_list_has_no_fix_until_it_is_listed_again() {
-    let absent = Event::Listed {
+    // The line names only eight.
+    let others = (0..20).map(|n| name(&format!("b{n}")));
+    let absent = Engine::Listed {
         topology: web(),
         added: Vec::new(),
         again: Vec::new(),
-        absent: vec![c()],
+        absent: others.chain([c()]).collect(),
         total: 2,
     };
-    let records = [refused(0, "a@h", "c@h"), logged(20_000, "a@h", absent)].join("; ");
+    let records = [refused(0, "a", "c"), logged(20_000, "a", absent)].join("; ");
     assert!(first(&records).text.ends_with("differ; no longer reported"));
 
-    let again = logged(40_000, "a@h", listed_again());
+    let again = logged(40_000, "a", listed_again());
     let text = first(&format!("{records}; {again}")).text;
     assert!(text.ends_with(Reason::CookieMismatch.cure()), "{text}");
 }
 
 #[test]
 fn node_that_is_kept_out_does_not_blame_its_healthy_peer() {
-    let cause = "a@h and b@h can't connect".to_owned();
+    let cause = "a and b can't connect".to_owned();
     let (peer, reason) = (c(), Reason::KeptOut { cause });
-    let text = first(&logged(0, "a@h", Event::CannotConnect { peer, reason })).text;
-    assert!(text.starts_with("a@h: this node is alone"), "{text}");
-    assert!(!text.contains("c@h"), "{text}");
+    let text = first(&logged(0, "a", Engine::CannotConnect { peer, reason })).text;
+    assert!(text.starts_with("a: this node is alone"), "{text}");
+    assert!(!text.contains("to c"), "{text}");
+}
+
+#[test]
+fn report_of_an_agent_that_has_gone_keeps_no_incident_open() {
+    let refusals = format!("{}; {}", refused(0, "a", "c"), refused(5, "b", "c"));
+    let told = |gone, records: &str| fold_without(gone, &parse(records), Deploys::Folded).remove(0);
+    let repaired = format!("{refusals}; 80000 a link_up c");
+    assert!(told(&[], &repaired).is_open);
+    for records in [
+        repaired.clone(),
+        format!("{repaired}; 9000 b agent_stopped"),
+    ] {
+        let incident = told(&["b"], &records);
+        assert!(incident.text.ends_with("differ; no longer reported"));
+        assert!(!incident.is_open);
+    }
+    // The other agent still reports it.
+    assert!(told(&["b"], &refusals).is_open);
+    assert!(told(&[], "0 a timeout b").is_open && !told(&["a"], "0 a timeout b").is_open);
+}
+
+#[test]
+fn node_that_restarts_and_stays_alone_is_not_back() {
+    let restart = "9000 c detached closed; 11000 c attached; 11500 c restarted";
+    let ended = "c has ended: it crashed or was stopped; restarted, and";
+    let told = |more: &str| first(&format!("{restart}; {more}")).text;
+    let refusal = refused(12_000, "c", "a");
+    for alone in ["0 c link_found a", &refusal] {
+        assert_eq!(told(alone), format!("{ended} not back"));
+        let linked = format!("{alone}; 69000 c link_up a");
+        assert_eq!(told(&linked), format!("{ended} back after 60 s"));
+    }
+    // A node without peers needs no link.
+    for alone in ["", "69000 c link_up a", "12000 c cannot_connect a"] {
+        assert_eq!(told(alone), format!("{ended} back after 2 s"));
+    }
+}
+
+#[test]
+fn line_about_the_reporter_does_not_call_it_our_own_node() {
+    let text = first(&logged(0, "a", own(Membership::Draining))).text;
+    assert!(text.starts_with("a: that node is draining"), "{text}");
 }

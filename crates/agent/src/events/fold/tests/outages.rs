@@ -47,8 +47,7 @@ fn recorded_boot_after_the_tick_time_differs_from_a_pulled_cable() {
     let with = |own: &str| format!("{losses}; {own}; {rest}");
     let boot = "186781 b agent_started; 187761 b attached; 187963 b restarted";
     check(&with(&format!("{BEFORE}; {boot}")), &outage);
-    let empty_disk =
-        "186781 b agent_started; 186790 b note waiting+for+the+node+to+start; 187761 b attached";
+    let empty_disk = "186781 b agent_started; 186790 b waiting; 187761 b attached";
     check(&with(empty_disk), &outage);
     check(
         &with(BEFORE),
@@ -83,8 +82,7 @@ fn time_out_before_or_after_a_restart_is_no_outage() {
 
 #[test]
 fn stop_or_exit_that_a_peer_saw_is_no_outage_although_the_disk_is_empty() {
-    let boot =
-        "605000 b agent_started; 605010 b note waiting+for+the+node+to+start; 606000 b attached
+    let boot = "605000 b agent_started; 605010 b waiting; 606000 b attached
         607000 a link_up b; 607000 c link_up b";
     check(
         &format!("100000 a timeout b; 600000 c closed b planned; {boot}"),
@@ -95,14 +93,11 @@ fn stop_or_exit_that_a_peer_saw_is_no_outage_although_the_disk_is_empty() {
     );
     let hung = format!("600000 a closed b stalled; 600000 c closed b stalled; {boot}");
     check(
-        &format!("{hung}; 600100 a peer_exited signal+9 b"),
+        &format!("{hung}; 600100 a peer_killed b"),
         &["! b crashed: it ended with signal 9; back after 7 s"],
     );
     // The end of another node says nothing of `b`.
-    for other in [
-        "601000 a peer_exited signal+9 d",
-        "601000 d disconnect b leaving",
-    ] {
+    for other in ["601000 a peer_killed d", "601000 d disconnect b leaving"] {
         assert!(is_outage(&format!("{hung}; {other}")), "{other}");
     }
 }

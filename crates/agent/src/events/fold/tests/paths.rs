@@ -1,55 +1,60 @@
 //! A firewall separates b and c, and c joins a and b. The recorded scenarios are from three nodes.
 
-use super::{check, check_from, parse, texts};
+use trunkline_cluster::Alert;
+use trunkline_reconcile::healing::{Hold, Path, Refusal};
 
-const DROPPED: &str = "16206 c link_up a; 16210 a link_up c; 21190 c log SILENT b
-    23447 a closed b; 23447 b disconnect a; 25478 a log BROKEN; 25498 b log BROKEN
-    26825 c log BROKEN; 35499 b log KEPT_OUT";
-const OPENED: &str = "51822 b log REPAIRED; 51838 b log BROKEN; 51893 a link_up b
-    51893 c link_up b; 51899 b link_up c; 51900 b log REPAIRED; 51904 c log REPAIRED
-    51908 b link_up a; 51916 a log REPAIRED";
+use super::*;
+
+const DROPPED: &str = "16206 c link_up a; 16210 a link_up c; 21190 c SILENT
+    23447 a closed b; 23447 b disconnect a; 25478 a BROKEN; 25498 b BROKEN
+    26825 c BROKEN; 35499 b KEPT_OUT";
+const OPENED: &str = "51822 b REPAIRED; 51838 b BROKEN; 51893 a link_up b
+    51893 c link_up b; 51899 b link_up c; 51900 b REPAIRED; 51904 c REPAIRED
+    51908 b link_up a; 51916 a REPAIRED";
 const REJECTED: &str = "16165 a link_up c; 16172 c link_up a; 16400 b disconnect a
-    16404 a closed b; 16732 b log BROKEN; 16931 a log BROKEN; 24994 c log BROKEN
-    26733 b log KEPT_OUT; 42489 b log REFUSED c";
+    16404 a closed b; 16732 b BROKEN; 16931 a BROKEN; 24994 c BROKEN
+    26733 b KEPT_OUT; 42489 b REFUSED";
 const JOIN: &str = "a and c connected";
 
-/// Puts in the lines of the log, with shorter fixes.
-fn logged(records: &str) -> String {
-    let lines = [
-        (
-            "BROKEN",
-            "b and c can't connect, so the nodes can't all be in one cluster · a · open it",
-        ),
-        ("REPAIRED", "b and c can connect again · a"),
-        (
-            "SILENT",
-            "cannot connect (epmd_unreachable): epmd at 10.0.9.2:4369 does not answer · b · check it",
-        ),
-        (
-            "KEPT_OUT",
-            "cannot connect (kept_out): this node is alone, gets no broadcasts and runs its own singletons: b and c can't connect · a · repair it",
-        ),
-        (
-            "REFUSED",
-            "cannot connect (epmd_unreachable): epmd at 10.0.9.3:4369 refuses the connection · c · open it",
-        ),
-    ];
-    lines
-        .into_iter()
-        .fold(records.to_owned(), |text, (name, line)| {
-            text.replace(name, &line.replace(' ', "+"))
-        })
+fn path() -> Path {
+    Path::new(name("b"), name("c"))
+}
+
+/// Puts in the records of the lines that are named in capitals.
+fn filled(records: &str) -> String {
+    let epmd = |peer, refused| {
+        let addr = "10.0.9.2:4369".parse().unwrap();
+        cannot_connect(peer, Reason::EpmdUnreachable { addr, refused })
+    };
+    let fill = |line: &str| {
+        let [ms, node, word] = Vec::from_iter(line.split_whitespace())[..] else {
+            return line.to_owned();
+        };
+        let (ms, paths, causes) = (ms.parse().unwrap(), vec![path()], Vec::new());
+        let cause = Hold::Broken(path()).to_string();
+        match word {
+            "BROKEN" => alerted(ms, node, Alert::Broken { paths, causes }),
+            "REPAIRED" => alerted(ms, node, Alert::Repaired(paths)),
+            "SILENT" => logged(ms, node, epmd("b", false)),
+            "REFUSED" => logged(ms, node, epmd("c", true)),
+            "KEPT_OUT" => logged(ms, node, cannot_connect("a", Reason::KeptOut { cause })),
+            "COOKIE" => logged(ms, node, cannot_connect("c", Reason::CookieMismatch)),
+            _ => line.to_owned(),
+        }
+    };
+    Vec::from_iter(records.split([';', '\n']).map(fill)).join(";")
 }
 
 fn incident(effect: &str) -> String {
-    format!("! b and c can't connect, so {effect} · open it")
+    let fix = Hold::Broken(path()).fix();
+    format!("! b and c can't connect, so {effect} · {fix}")
 }
 
 #[test]
 fn recorded_firewall_at_a_join_is_one_incident_on_both_sides() {
     let fell = incident("1 link fell; 1 link is not back");
     let cut = incident("`global` cut 1 link; 1 link is not back");
-    for records in [DROPPED, REJECTED].map(logged) {
+    for records in [DROPPED, REJECTED].map(filled) {
         check_from("ac", &records, &[JOIN, &fell]);
         check_from("b", &records, &[&cut]);
     }
@@ -58,17 +63,17 @@ fn recorded_firewall_at_a_join_is_one_incident_on_both_sides() {
 #[test]
 fn recorded_repair_ends_the_incident() {
     let whole = "! b and c can't connect, so `global` cut 1 link; whole again after 28 s";
-    check(&logged(&format!("{DROPPED}; {OPENED}")), &[JOIN, whole]);
+    check(&filled(&format!("{DROPPED}; {OPENED}")), &[JOIN, whole]);
 }
 
 #[test]
 fn cuts_that_the_application_undoes_are_one_incident() {
-    let records = "0 b disconnect a; 100 b link_up a; 3000 b log BROKEN
+    let records = "0 b disconnect a; 100 b link_up a; 3000 b BROKEN
         7100 b disconnect a; 7200 b link_up a";
     let cuts = incident("`global` cut 2 links; no repair is recorded");
-    check(&logged(records), &[&cuts]);
+    check(&filled(records), &[&cuts]);
 
-    let told = texts(&parse(&logged(&format!("{records}; 3600000 b link_up c"))));
+    let told = texts(&parse(&filled(&format!("{records}; 3600000 b link_up c"))));
     assert!(
         told[0].ends_with("2 links; whole again after 1 h"),
         "{told:?}"
@@ -77,9 +82,8 @@ fn cuts_that_the_application_undoes_are_one_incident() {
 
 #[test]
 fn cut_after_a_refused_cookie_blames_no_crash_or_firewall() {
-    let line =
-        "a join is held back: b and c have different cookies for each other · a · align them";
-    let records = format!("0 a closed c; 2000 a log {}", line.replace(' ', "+"));
+    let held = Alert::HeldBack(Hold::Refused(path(), Refusal::Cookie));
+    let records = format!("0 a closed c; {}", alerted(2000, "a", held));
     let told = texts(&parse(&records)).join("\n");
     assert!(
         told.contains("b and c can't connect, so 1 link fell"),
@@ -98,16 +102,10 @@ fn broken_path_hides_no_other_cause() {
         ("0 a closed b planned", "b stopped in order"),
         ("0 a timeout b", "a heard nothing from b"),
         ("0 b disconnect c", "b disconnected from c"),
-        (
-            "0 a closed b; 5000 a closed c; 9000 b log BROKEN",
-            "c crashed",
-        ),
-        (
-            "0 a closed b; 5000 b log cannot+connect+(cookie_mismatch)+·+c",
-            "cookie_mismatch",
-        ),
+        ("0 a closed b; 5000 a closed c; 9000 b BROKEN", "c crashed"),
+        ("0 a closed b; 5000 b COOKIE", "cookie_mismatch"),
     ] {
-        let told = texts(&parse(&logged(&format!("{records}; 2000 a log BROKEN"))));
+        let told = texts(&parse(&filled(&format!("{records}; 2000 a BROKEN"))));
         assert!(told.iter().any(|it| it.contains(cause)), "{told:?}");
     }
 }

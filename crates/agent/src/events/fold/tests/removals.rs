@@ -1,19 +1,34 @@
 //! `c` leaves the list, and the agents end its links at 10 s.
 
-use trunkline_reconcile::Event;
+use std::time::Duration;
 
-use super::{check, parse, texts};
+use trunkline_cluster::planned::Dropped;
+use trunkline_reconcile::healing::joiner::Verdict;
+
+use super::*;
 
 const CUTS: &str = "10004 a disconnect c was_listed; 10006 b disconnect c was_listed";
 const DROPPED: &str = "! c left the list and didn't answer, so the agents ended its links";
 const LISTED: &str = "! c didn't answer for longer than dead_after, so the agents ended its links";
 
-/// The note of an older agent of `by`. `interop/tests/fleet/events.rs` has that of a real agent.
+/// The note of the agent of `by`, with an unknown length of the silence.
 fn dropped(at: u64, by: &str, node: &str) -> String {
-    let text = format!(
-        "disconnected {node}: it has left the list, and neither it nor its host answers any member · {by}"
-    );
-    format!("{at} {by} note {}", text.replace(' ', "+"))
+    note(at, by, node, false, Duration::ZERO)
+}
+
+/// The same after a silence of 5.9 s.
+fn timed(at: u64, by: &str, node: &str, is_listed: bool) -> String {
+    note(at, by, node, is_listed, Duration::from_millis(5900))
+}
+
+fn note(at: u64, by: &str, node: &str, is_listed: bool, silent_for: Duration) -> String {
+    let verdict = Verdict {
+        is_listed,
+        silent_for,
+    };
+    let (node, peer) = (name(by), name(node));
+    let dropped = Dropped { peer, verdict };
+    said(at, by, ClusterEvent::Dropped { node, dropped })
 }
 
 #[test]
@@ -57,36 +72,15 @@ fn return_of_a_dropped_node_is_part_of_its_incident() {
     );
 }
 
-/// The note of an agent that says for how long the host was silent. `;` would end a record.
-fn timed(at: u64, by: &str, node: &str, cause: &str) -> String {
-    let text = format!(
-        "disconnected {node}: {cause}, and neither it nor its host answers any member, the host has been silent for 5 s · {by}"
-    );
-    format!("{at} {by} note {}", text.replace(' ', "+"))
-}
-
-#[test]
-fn keys_of_a_drop_take_precedence_over_its_sentence() {
-    let text = format!(
-        "{}; {CUTS}",
-        timed(10_000, "a", "b", "it has left the list")
-    );
-    let mut records = parse(&text);
-    let keys = r#"{"node":"c","listed":true,"silent_ms":7900}"#;
-    records[0].1.dropped = serde_json::from_str(keys).unwrap();
-    let incident = format!("{LISTED}; its host had been silent for 7 s; not back");
-    assert_eq!(texts(&records), [incident]);
-}
-
 #[test]
 fn incident_says_how_long_the_host_was_silent_and_why_it_was_dropped() {
     let silence = "its host had been silent for 5 s; not back";
-    let unlisted = timed(10_000, "a", "c", "it has left the list");
+    let unlisted = timed(10_000, "a", "c", false);
     check(
         &format!("{unlisted}; {CUTS}"),
         &[&format!("{DROPPED}; {silence}")],
     );
-    let listed = timed(10_000, "a", "c", "dead_after has passed");
+    let listed = timed(10_000, "a", "c", true);
     check(
         &format!("{listed}; {CUTS}"),
         &[&format!("{LISTED}; {silence}")],
@@ -95,10 +89,10 @@ fn incident_says_how_long_the_host_was_silent_and_why_it_was_dropped() {
 
 #[test]
 fn side_that_leaves_on_its_return_makes_no_further_incident() {
-    let notes = ["c", "d"].map(|node| timed(10_000, "a", node, "dead_after has passed"));
+    let notes = ["c", "d"].map(|node| timed(10_000, "a", node, true));
     let records = format!(
         "{}; 10004 a disconnect c; 10005 a disconnect d; 9000 c alarm link_stalled a
-        20000 c note the+others+had+dropped+this+node; 20001 c disconnect a; 20001 c disconnect d
+        20000 c was_dropped; 20001 c disconnect a; 20001 c disconnect d
         20001 d closed c; 20002 d disconnect a; 20003 c alarm_over link_stalled a
         21000 a link_up c; 21000 c link_up a; 21000 a link_up d; 21000 d link_up a
         21100 c link_up d; 21100 d link_up c",
@@ -138,18 +132,18 @@ fn removal_of_a_living_node_is_no_warning() {
     let peer = || "c@h".parse().unwrap();
     for (event, reason, text) in [
         (
-            Event::Disconnecting { peer: peer() },
+            Engine::Disconnecting { peer: peer() },
             "disconnect",
             "c@h left the list, so the agents ended its links (on_removed)",
         ),
         (
-            Event::AskedToLeave { peer: peer() },
+            Engine::AskedToLeave { peer: peer() },
             "closed",
             "c@h left the list, so an agent asked it to leave",
         ),
     ] {
-        let line = event.to_string().replace(' ', "+");
+        let line = logged(0, "a", event);
         let ends = format!("4 a {reason} c@h was_listed; 6 b {reason} c@h was_listed");
-        check(&format!("0 a log {line}; {ends}"), &[text]);
+        check(&format!("{line}; {ends}"), &[text]);
     }
 }

@@ -2,7 +2,7 @@
 
 use super::check;
 
-const KILLED: &str = "480100 c peer_exited signal+9 b";
+const KILLED: &str = "480100 c peer_killed b";
 
 #[test]
 fn later_exit_does_not_rewrite_a_leave() {
