@@ -28,10 +28,18 @@ const PAUSE_PER_NODE: Duration = Duration::from_millis(50);
 
 #[derive(Serialize)]
 struct Data<'a> {
-    incidents: &'a [Incident],
+    incidents: Vec<Row<'a>>,
     first_record_ms: Option<u64>,
     unasked: Vec<&'a str>,
     incomplete: Vec<&'a str>,
+}
+
+#[derive(Serialize)]
+struct Row<'a> {
+    #[serde(flatten)]
+    incident: &'a Incident,
+    open: bool,
+    last_stop_ms: Option<u64>,
 }
 
 /// Asks the agents until it is dropped, and puts each change into `event`.
@@ -64,9 +72,16 @@ async fn ask(sampler: &Sampler, hops: Vec<NodeName>, query: String) -> Reply {
 }
 
 fn data(merged: &Merged) -> Bytes {
-    let incidents = merged.incidents(Deploys::Folded, MAX_EVENTS);
+    let mut incidents = merged.incidents(Deploys::Folded, MAX_EVENTS);
+    incidents.sort_by_key(|it| it.last_stop_ms.unwrap_or(it.at_ms));
+    let newest = &incidents[incidents.len().saturating_sub(MAX_INCIDENTS)..];
+    let rows = newest.iter().map(|incident| Row {
+        incident,
+        open: incident.is_open,
+        last_stop_ms: incident.last_stop_ms,
+    });
     let data = Data {
-        incidents: &incidents[incidents.len().saturating_sub(MAX_INCIDENTS)..],
+        incidents: rows.collect(),
         first_record_ms: merged.first_ms(),
         unasked: merged.unasked().into_keys().map(NodeName::as_str).collect(),
         incomplete: Vec::from_iter(merged.incomplete().into_iter().map(NodeName::as_str)),

@@ -110,3 +110,54 @@ fn latest_incident_names_both_sides_and_ends_and_losses_are_counted() -> Result<
     show_own_events(&browser)?;
     browser.shows("#events", "connection lost: connection_closed")
 }
+
+#[test]
+fn frozen_and_ended_peers_are_named_and_only_what_lasts_is_open() -> Result<()> {
+    let lab = Lab::new()?;
+    let [a, b, c] = &[lab.host(1)?, lab.host(2)?, lab.host(3)?];
+    let (_own, second, third) = (node(a)?, node(b)?, node(c)?);
+    let _agent = agent(a, "", &[a, b, c])?;
+    let mut of_b = agent(b, "", &[a, b, c])?;
+    let browser = Browser::start(a)?;
+    browser.open(PAGE)?;
+    browser.shows(&cell(b, "sees", c), "✓")?;
+
+    third.signal(Signal::STOP);
+    browser.shows("#verdict", "3 of 3 nodes connected, 1 doesn't answer")?;
+    let tab = "return document.title.includes(\"1 doesn't answer\")";
+    browser.until(tab, &json!(true))?;
+    browser.shows(&cell(b, "sees", c), "○")?;
+    browser.shows("#matrix [aria-label$=\", which doesn't answer\"]", "○")?;
+
+    drop(third);
+    let ended = "the node has ended, so epmd";
+    browser.shows("#problems", ended)?;
+    browser.shows("#problems small", "lost ")?;
+    let place = Place::new(a, &name(a), COOKIE);
+    for command in ["status", "doctor"] {
+        let said = place.say(&[command])?;
+        assert!(said.out.contains(ended), "{said:?}");
+    }
+
+    let refusing = Otp::on(c, &name(c), "ANOTHERCOOKIE", &["+S", "1"])?;
+    browser.shows("#latest-text", &format!("{} cannot connect to", name(b)))?;
+    of_b.kill();
+    drop(refusing);
+    let third = node(c)?;
+    browser.shows("#verdict", "3 of 3 nodes connected")?;
+    let has_fix = "return document.querySelector('#events').innerText.includes('the same cookie')";
+    browser.until(has_fix, &json!(false))?;
+
+    drop(second);
+    browser.shows("#latest-text", &format!("to {}", name(b)))?;
+    // Losses within 2 s are one incident.
+    let is_old =
+        "return / ([3-9]|\\d\\d+) s ago/.test(document.querySelector('#latest').innerText)";
+    browser.until(is_old, &json!(true))?;
+    drop(third);
+    browser.shows("#verdict", "1 of 3 nodes connected")?;
+    let _third = node(c)?;
+    browser.shows("#events li:first-child", "back after")?;
+    browser.shows("#latest-title", "Open incident")?;
+    browser.shows("#latest-text", &format!("to {}", name(b)))
+}

@@ -355,8 +355,18 @@ fn page_of_200_nodes_works_by_keyboard_and_shows_markup_as_text() -> Result<()> 
     browser.shows("#events details p", "<img src=x")?;
     browser.press(&format!("{TAB}{ENTER}"))?;
     browser.until(rows, &json!(3))?;
+    browser.until("return document.activeElement.id", &json!("events"))?;
+    browser.run("document.querySelector('#event-filter').focus()")?;
+    browser.press("nothing")?;
+    browser.shows("#events", "matches the filter")?;
     let refused = browser.run("document.body.innerHTML = '<b>'");
     assert!(refused.is_err_and(|why| why.to_string().contains("TrustedHTML")));
+
+    browser.resize(390, 844)?;
+    browser.open(&format!("{PAGE}?nodes=5&cookies&links"))?;
+    let are_all_shown = "const list = document.querySelector('#problems');
+        return list.children.length > 2 && list.scrollHeight <= list.clientHeight";
+    browser.until(are_all_shown, &json!(true))?;
 
     // What a browser's own bars leave of a screen of 1366 by 768.
     browser.resize(1366, 625)?;

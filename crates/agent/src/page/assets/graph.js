@@ -23,7 +23,7 @@ export function drawGraph({ nodes, own, links, broken, bad }) {
   show("graph", svg("svg", { viewBox: [-width / 2, -height / 2, width, height] },
     named.map(([, group], i) =>
       svg("path", { class: `region ${color(i)}`, d: ring.arc(group), "stroke-width": Math.max(20, 2 * dot + 10) })),
-    hosts.map((group) => svg("path", { class: "host", d: ring.arc(group), "stroke-width": 7 })),
+    hosts.map((group) => svg("path", { class: "host", d: ring.arc(group), "stroke-width": Math.max(14, 2 * dot + 16) })),
     lines("link", links.length > MAX_LINES ? [] : links),
     lines(nodes.length > MAX_NUMBERED ? "linked thin" : "linked", links.filter((pair) => pair.includes(selected))),
     lines(bad.length > MAX_NUMBERED ? "ailing thin" : "ailing", bad.slice(0, MAX_LINES).map(({ from, to }) => [from, to])),

@@ -36,6 +36,7 @@ function sentence(from, to) {
   if (from === to) return from.name;
   const state = cellState(from, to);
   const { verb, health } = CELLS[state];
+  if (state === "unknown" && to.state === "no answer") return `${from.name} ${verb} ${to.name}, which doesn't answer`;
   return `${from.name} ${verb} ${to.name}${health ? `: ${health}` : ""}`;
 }
 

@@ -52,10 +52,11 @@ function headline({ status, nodes, own, isBlind }) {
     const n = among((it) => it.state === state);
     return n && `${n} ${words}`;
   };
+  const silent = among((it) => it.state === "no answer");
+  const connected = `${among((it) => it.up)} of ${count(among((it) => it.up || !it.isPlanned), "node")} connected`;
   return [
-    `${among((it) => it.up)} of ${count(among((it) => it.up || !it.isPlanned), "node")} connected`,
+    silent ? `${connected}, ${silent} ${silent === 1 ? "doesn't" : "don't"} answer` : connected,
     status.health?.alarms?.some((it) => it.code === "global_disagrees") && "they disagree about global names",
-    remark("no answer", "not answering"),
     ...PLANNED_STATES.map((state) => remark(state, state)),
   ];
 }
@@ -85,13 +86,17 @@ function drawProblems({ status, nodes, own, bad, brokenPaths }) {
   const alarms = status.health?.alarms ?? [];
   const hasAlarm = (code, node) => alarms.some((it) => it.code === code && (it.peer ?? own.name) === node.name);
   const isNews = ({ from, to, state }) => from !== own || !hasAlarm(`link_${state}`, to);
+  const lost = ({ name, up }) => {
+    const loss = status.health?.last_losses?.[name];
+    return loss && !up && `lost ${duration(loss.ago_ms)} ago`;
+  };
   const problems = [
     ...alarms.map((it) => [it.peer ?? own.name, it, `alarm, for ${duration(it.lasted_ms)}`]),
     ...status.topologies.map((it) => [it.name, { text: it.alarm, cure: it.cure }]),
     ...status.topologies.flatMap((it) => it.sources).map((it) => [it.id, { text: it.error, cure: it.cure }]),
     ...brokenPaths.filter((ends) => !hasCause(ends, nodes)).map((ends) => [ends.join(" ↔ "), BROKEN_PATH]),
     ...BAD_STATES.flatMap((state) => linkProblems(state, bad.filter((it) => it.state === state && isNews(it)))),
-    ...nodes.filter((node) => !hasAlarm("node_silent", node) && !hasAlarm("address_gone", node)).map((node) => [node.name, node.reason]),
+    ...nodes.filter((node) => !hasAlarm("node_silent", node) && !hasAlarm("address_gone", node)).map((node) => [node.name, node.reason, lost(node)]),
     ...nodes.flatMap(figureProblems),
   ].filter(([, reason]) => reason?.text);
   byId("attention").hidden = !problems.length;

@@ -15,6 +15,9 @@ const second = new Intl.DateTimeFormat([], { ...minute.resolvedOptions(), hour12
 // A loss without a warning was planned, or a guest left.
 const kindOf = ({ kind, warning }) => (kind === "loss" && !warning ? "left" : kind);
 
+// A deploy stands at its last stop.
+const timeOf = (entry) => entry.last_stop_ms ?? entry.at_ms;
+
 const unfolded = new Set();
 
 // The events have the agent's times, and the browser's clock may differ from that.
@@ -27,13 +30,15 @@ export function toggleIncident(clicked) {
   if (key && !unfolded.delete(key)) unfolded.add(key);
 }
 
-// Only a warning counts, so that a later join or deploy doesn't hide what went wrong.
+// Only a warning counts, so that a later join or deploy doesn't hide what went wrong. An open one comes first.
 export function drawLatestIncident(folded) {
-  const latest = folded?.incidents.findLast((it) => it.warning);
+  const warnings = folded?.incidents.filter((it) => it.warning) ?? [];
+  const latest = warnings.findLast((it) => it.open) ?? warnings.at(-1);
   byId("latest").hidden = !latest;
   if (!latest) return;
 
   const age = Math.max(0, now() - latest.at_ms);
+  show("latest-title", latest.open ? "Open incident" : "Latest incident");
   show("latest-time", time(latest.at_ms), ` · ${duration(age)} ago`, Number.isFinite(latest.over_after_ms) && " · over");
   show("latest-text", latest.text);
 }
@@ -43,23 +48,26 @@ export function drawTimeline(ownEntries, folded, limit) {
   const isFolded = folded && byId("view").value === "folded";
   const entries = isFolded ? folded.incidents : ownEntries;
   // An event may be newer than the last reading of the clock.
-  const end = Math.max(now(), ownEntries.at(-1)?.at_ms ?? 0, entries.at(-1)?.at_ms ?? 0) + 1;
+  const end = Math.max(now(), ...[ownEntries, entries].flatMap((it) => it.slice(-1)).map(timeOf)) + 1;
   const span = byId("span").value * HOUR_MS;
   const start = end - span;
   const filter = byId("event-filter").value.trim().toLowerCase();
   const has = (...texts) => texts.join(" ").toLowerCase().includes(filter);
   const found = filter ? entries.filter((it) => has(kindOf(it), it.text) || it.events?.some((raw) => has(raw.node, raw.text))) : entries;
-  const shown = found.filter((it) => it.at_ms >= start);
+  const shown = found.filter((it) => timeOf(it) >= start);
   const ticks = [minute.format(start), minute.format(start + span / 2), "now"];
   show("lanes",
     Object.keys(LANES).flatMap((kind) => lane(kind, shown.filter((it) => kindOf(it) === kind), start, span)),
     html("div", { class: "axis" }, ticks.map((tick) => html("span", {}, tick))));
-  show("events", shown.length ? shown.slice(-limit).reverse().map(row) : html("li", { class: "muted" }, "No events in this time."));
+  const nothing = filter ? "No event in this time matches the filter." : "No events in this time.";
+  show("events", shown.length ? shown.slice(-limit).reverse().map(row) : html("li", { class: "muted" }, nothing));
   show("unasked", isFolded && gaps(folded, start));
 
   const earlier = span < DAY_HOURS * HOUR_MS ? found.length - shown.length : 0;
   const isCut = shown.length > limit;
-  Object.assign(byId("older"), { hidden: !isCut && !earlier, value: isCut ? "" : DAY_HOURS });
+  const hidden = !isCut && !earlier;
+  if (hidden && document.activeElement === byId("older")) byId("events").focus();
+  Object.assign(byId("older"), { hidden, value: isCut ? "" : DAY_HOURS });
   show("older", isCut ? "Show older events" : `Show the last day (${number(earlier)} more)`);
 }
 
@@ -73,7 +81,7 @@ function gaps({ first_record_ms, unasked, incomplete }, start) {
 }
 
 function lane(kind, entries, start, span) {
-  const buckets = [...Map.groupBy(entries, (it) => Math.floor(((it.at_ms - start) / span) * BUCKETS))];
+  const buckets = [...Map.groupBy(entries, (it) => Math.floor(((timeOf(it) - start) / span) * BUCKETS))];
   const most = Math.max(...buckets.map(([, bucket]) => bucket.length));
   const bars = buckets.map(([x, { length }]) => {
     const height = 0.15 + (0.85 * length) / most;
@@ -94,9 +102,10 @@ function row(entry) {
   const [tone, label] = kind !== "other" ? [kind, kind] : warning ? ["warn", "warning"] : ["muted", "note"];
   const badge = html("span", { class: `badge ${tone}` }, label);
   if (!events.length) return html("li", {}, time(at_ms), badge, html("p", {}, text));
-  const key = `${at_ms} ${kind} ${events[0].node} ${events[0].text}`;
+  // The events of a deploy change with each stop.
+  const key = `${at_ms} ${entry.last_stop_ms ? "deploy" : `${kind} ${events[0].node} ${events[0].text}`}`;
   const isOpen = unfolded.has(key);
-  return html("li", { "data-key": key }, time(at_ms), badge,
+  return html("li", { "data-key": key }, time(timeOf(entry)), badge,
     html("details", isOpen ? { open: "" } : {},
       html("summary", {}, text, " ", html("small", {}, count(events.length + omitted, "event"))),
       isOpen && events.map((raw) => html("p", {}, time(raw.at_ms), html("b", {}, raw.node), html("span", {}, raw.text))),
