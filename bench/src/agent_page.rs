@@ -11,6 +11,14 @@ pub(crate) struct Report {
     rpc: Rpc,
     sampler: Sampler,
     epmd: Vec<Epmd>,
+    events: [Events; 2],
+}
+
+/// Milliseconds of each run of `events`, on a file with this many failed dials.
+#[derive(Debug, Deserialize)]
+struct Events {
+    dials: u32,
+    ms: Vec<f64>,
 }
 
 /// What one reading of its links costs a node, in each round.
@@ -86,13 +94,11 @@ pub(crate) fn tables(report: &Report) -> String {
     let titles =
         "The command (and the other tool) | better | Trunkline | other | Trunkline ÷ other";
     let commands = markdown(titles, rows);
-    format!(
-        "{}\n{commands}",
-        agent_table(cost, &report.formation, &report.sampler)
-    )
+    format!("{}\n{commands}", agent_table(report))
 }
 
-fn agent_table(cost: &Cost, formation: &Formation, sampler: &Sampler) -> String {
+fn agent_table(report: &Report) -> String {
+    let (cost, formation, sampler) = (&report.cost, &report.formation, &report.sampler);
     let own: Vec<_> = cost.own_kib.iter().map(|kib| kib / 1024.0).collect();
     let resident: Vec<_> = cost.resident_kib.iter().map(|kib| kib / 1024.0).collect();
     let (hosts, nodes) = (cost.hosts, formation.hosts);
@@ -139,7 +145,14 @@ fn agent_table(cost: &Cost, formation: &Formation, sampler: &Sampler) -> String 
             median_and_spread(&sampler.reductions),
         ],
     ];
-    markdown("The agent | lower is better", rows)
+    let events = report.events.iter().map(|it| {
+        let title = format!("`events` on a file with {} failed dials, ms", it.dials);
+        vec![title, median_and_spread(&it.ms)]
+    });
+    markdown(
+        "The agent | lower is better",
+        rows.into_iter().chain(events),
+    )
 }
 
 fn epmd_rows(cases: &[Epmd]) -> Vec<Vec<String>> {
@@ -189,6 +202,7 @@ mod tests {
             "epmd": [{"program": "trunkline", "names": 500, "lookups_per_second": [900.0], "resident_kib": 5120},
                 {"program": "otp", "names": 500, "lookups_per_second": [400.0], "resident_kib": 2048},
                 {"program": "trunkline", "names": 10000, "lookups_per_second": [800.0], "resident_kib": 7168}],
+            "events": [{"dials": 500, "ms": [3.0]}, {"dials": 5000, "ms": [20.0]}],
             "sampler": {"links": 100, "reductions": [50000.0], "cpu_ms": [2.5]},
             "formation": {"hosts": 5, "fast": [0.1], "default": [0.2, 0.4]}}"#;
         let tables = tables(&serde_json::from_str(report).unwrap());
@@ -196,6 +210,7 @@ mod tests {
             "| own memory on 3 hosts, MiB | 2.00 (1.00–3.00) |",
             "| resident memory, with the pages of its file, MiB | 8.00 |",
             "| CPU time in an idle minute with 3 / 12 hosts, ms | 4 / 6 |",
+            "| `events` on a file with 5000 failed dials, ms | 20.0 |",
             "| that of its node, ms | 5 / 7 |",
             "| one reading of 100 links, the node's CPU time, ms | 2.50 |",
             "| size of the stripped binary, MiB | 1.0 |",

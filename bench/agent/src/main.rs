@@ -1,11 +1,12 @@
 //! What the agent costs and how fast a cluster forms, as JSON on standard output.
 //!
 //! `cargo xtask bench` runs it on the static binary; `bench/RESULTS.md` has the figures. With
-//! the argument `cost`, `epmd`, `formation`, `rpc` or `sampler` it runs only that part.
+//! the argument `cost`, `epmd`, `events`, `formation`, `rpc` or `sampler` it runs only that part.
 //! `TRUNKLINE_BINARY` names the binary.
 
 mod cost;
 mod epmd;
+mod events;
 mod formation;
 mod process;
 mod rpc;
@@ -21,6 +22,7 @@ struct Agent {
     rpc: rpc::Rpc,
     sampler: sampler::Sampler,
     epmd: Vec<epmd::Case>,
+    events: [events::Case; 2],
 }
 
 fn main() -> Result<()> {
@@ -31,15 +33,17 @@ fn main() -> Result<()> {
             rpc: rpc::measure()?,
             sampler: sampler::measure()?,
             epmd: epmd::measure()?,
+            events: events::measure()?,
         }),
         Some("cost") => print(&cost::measure()?),
         Some("epmd") => print(&epmd::measure()?),
+        Some("events") => print(&events::measure()?),
         Some("formation") => print(&formation::measure()?),
         Some("rpc") => print(&rpc::measure()?),
         Some("sampler") => print(&sampler::measure()?),
         Some(other) => {
             anyhow::bail!(
-                "unknown part {other:?}: give cost, epmd, formation, rpc, sampler, or nothing for all"
+                "unknown part {other:?}: give cost, epmd, events, formation, rpc, sampler, or nothing for all"
             )
         }
     }
