@@ -357,7 +357,7 @@ fn page_of_200_nodes_works_by_keyboard_and_shows_markup_as_text() -> Result<()> 
     browser.until(rows, &json!(3))?;
     browser.until("return document.activeElement.id", &json!("events"))?;
     browser.run("document.querySelector('#event-filter').focus()")?;
-    browser.press("nothing")?;
+    browser.press("unicorn")?;
     browser.shows("#events", "matches the filter")?;
     let refused = browser.run("document.body.innerHTML = '<b>'");
     assert!(refused.is_err_and(|why| why.to_string().contains("TrustedHTML")));
