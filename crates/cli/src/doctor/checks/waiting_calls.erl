@@ -4,7 +4,7 @@
 (fun() ->
     Children = fun(Parent) ->
         {links, Links} = process_info(Parent, links),
-        [Pid || Pid <- lists:sublist(Links, 100), is_pid(Pid), node(Pid) =:= node(), process_info(Pid, parent) =:= {parent, Parent}]
+        [Pid || Pid <- lists:sublist(Links, 1000), is_pid(Pid), node(Pid) =:= node(), process_info(Pid, parent) =:= {parent, Parent}]
     end,
     %% The wrapper has a supervisor for the child, which may be a supervisor too.
     Below = fun Below(Parent) ->
