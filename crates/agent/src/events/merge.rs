@@ -26,6 +26,9 @@ const LIMITS: WalkLimits = WalkLimits {
 /// link.
 const SILENT_PAUSE_S: u64 = 30;
 
+/// An agent that is only silent has gone after this time. A busy node misses a round now and then.
+const GONE_AFTER: Duration = Duration::from_secs(2 * SILENT_PAUSE_S);
+
 /// The peers that may be asked through a node.
 type Links = Result<BTreeSet<NodeName>, Unasked>;
 type Reached = BTreeMap<NodeName, Links>;
@@ -56,6 +59,8 @@ struct History {
     is_cut: bool,
     /// The time of the agent's oldest record by its own clock, if it told that.
     first_ms: Option<u64>,
+    /// When the agent last answered.
+    answered: Option<Instant>,
 }
 
 impl Merged {
@@ -140,6 +145,7 @@ impl Merged {
         answer.records.iter_mut().for_each(phrases::add_fact);
         history.records.append(&mut answer.records);
         (history.run, history.next) = (answer.run, answer.next);
+        history.answered = Some(Instant::now());
         history.is_cut |= answer.cut;
         history.trim(share);
     }
@@ -296,7 +302,23 @@ impl Merged {
         cut.map(|(node, _)| node).collect()
     }
 
-    /// If no agent answers, the files are all that is known, and their agents don't count as gone.
+    /// The nodes whose agents have gone. If no agent answers, the files are all that is known.
+    fn gone(&self) -> BTreeSet<&str> {
+        let has_gone = |node, history: &History| match self.asked.get(node) {
+            Some(Ok(())) => false,
+            Some(Err(Unasked::Silent)) => {
+                history.answered.is_none_or(|at| at.elapsed() > GONE_AFTER)
+            }
+            _ => true,
+        };
+        let has_answer = self.has_answer();
+        let gone = self
+            .histories
+            .iter()
+            .filter(|(node, it)| has_answer && has_gone(*node, it));
+        gone.map(|(node, _)| node.as_str()).collect()
+    }
+
     fn seen(&self) -> Vec<Seen<'_>> {
         let mut all = Vec::new();
         for (node, history) in &self.histories {
@@ -305,10 +327,7 @@ impl Merged {
                 all.push(Seen::new(node.as_str(), at, record));
             }
         }
-        let has_answer = self.has_answer();
-        let nodes = self.histories.keys();
-        let gone = nodes.filter(|it| has_answer && !self.has_answer_of(it));
-        fold::in_order(all, gone.map(NodeName::as_str).collect())
+        fold::in_order(all, self.gone())
     }
 
     /// Every record, oldest first, by our clock.

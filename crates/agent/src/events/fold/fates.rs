@@ -1,6 +1,6 @@
 //! Follows each reported fault to its end, in one pass over the records.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::end::End;
 use super::faults::{Ended, Fault};
@@ -45,6 +45,8 @@ pub(super) struct Fates<'a> {
     /// The faults that only their reporter's records end.
     own: Agents<'a>,
     shared: Agents<'a>,
+    /// For each agent and topology, the peers that have left its list and are not yet forgotten.
+    absent: BTreeMap<&'a str, BTreeMap<&'a str, BTreeSet<&'a str>>>,
 }
 
 impl<'a> Fates<'a> {
@@ -55,6 +57,7 @@ impl<'a> Fates<'a> {
             reported: Vec::new(),
             own: Agents::new(),
             shared: Agents::new(),
+            absent: BTreeMap::new(),
         };
         for &seen in all.0 {
             for (ended, how) in Ended::by(seen) {
@@ -64,6 +67,7 @@ impl<'a> Fates<'a> {
             let reported = faults.map(|fault| this.report(seen, fault)).collect();
             this.reported.push(reported);
             this.follow_list(seen);
+            this.follow_removals(seen);
             this.follow_agent(seen);
         }
         this
@@ -165,6 +169,30 @@ impl<'a> Fates<'a> {
         };
         change(absent, Fate::Lasts, Fate::Unlisted);
         change(added, Fate::Unlisted, Fate::Lasts);
+    }
+
+    /// A removal in steps ends with its last peer.
+    fn follow_removals(&mut self, seen: Seen<'a>) {
+        match seen.fact() {
+            Fact::Listed {
+                topology,
+                added,
+                absent,
+            } => {
+                let own = self.absent.entry(seen.node).or_default();
+                let peers = own.entry(topology).or_default();
+                peers.extend(absent.iter().map(|it| &**it));
+                added.iter().for_each(|it| _ = peers.remove(&**it));
+            }
+            Fact::Forgotten { peer } => {
+                let own = self.absent.entry(seen.node).or_default();
+                let done = own.extract_if(.., |_, peers| peers.remove(&**peer) && peers.is_empty());
+                for (topology, _) in Vec::from_iter(done) {
+                    self.end(seen, Ended::One(Fault::Missing(topology)), "removed");
+                }
+            }
+            _ => {}
+        }
     }
 
     /// An agent that starts knows nothing of its earlier run, so it records no end of a fault that

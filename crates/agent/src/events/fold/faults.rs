@@ -4,6 +4,7 @@ use super::paths::{Pair, pair, pair_of};
 use super::{Seen, parts};
 use crate::events::fact::Fact;
 use crate::events::record::Kind;
+use crate::health::code::NODE_SILENT;
 
 const BACK: &str = "back";
 const OVER: &str = "over";
@@ -126,6 +127,7 @@ impl<'a> Ended<'a> {
                 one(Fault::Relinked(peer), OVER),
             ],
             (Kind::AlarmOver, _) => vec![one(Fault::Alarm(&seen.record.code, peer), OVER)],
+            (Kind::Crashed, _) => vec![one(Fault::Alarm(NODE_SILENT, ""), "it ended")],
             (Kind::Attached, _) => vec![one(Fault::Detached, "attached")],
             (_, Fact::Renamed { peer }) => vec![one(Fault::Unlinked(peer), OVER)],
             (_, Fact::Forgotten { peer }) => vec![

@@ -57,7 +57,8 @@ pub(super) fn lines<'a>(all: All<'a>, unused: &[Seen<'a>]) -> Vec<Draft<'a>> {
         if seen.is(Kind::AgentStarted) {
             starts.insert(seen.node, position);
         } else if seen.is(Kind::Alarm) {
-            alarm_ends.extend(fates.ends_of(seen).map(|end| (end.index, position)));
+            let ends = fates.ends_of(seen).filter(|it| it.is(Kind::AlarmOver));
+            alarm_ends.extend(ends.map(|end| (end.index, position)));
         }
 
         drafts[position].warning |= record.warning;

@@ -175,3 +175,23 @@ async fn frozen_node_is_asked_on_two_ways_and_then_left_alone() {
     let first = [("a".into(), 1), (String::new(), 1)];
     assert_eq!(rounds(|_| true).await, first);
 }
+
+#[tokio::test(start_paused = true)]
+async fn silent_agent_has_gone_only_after_a_minute_and_a_missing_one_at_once() {
+    let mut merged = Merged::new(HOUR, 1 << 20);
+    let now = now_ms();
+    let mut round = |answering: &[&str]| {
+        merged.begin_round();
+        for node in answering {
+            ask(&mut merged, node, &store([now]), [now, now]);
+        }
+        merged.take(&name("silent"), Unasked::Silent.into());
+        merged.take(&name("stopped"), Unasked::NoAgent.into());
+        Vec::from_iter(merged.gone()).join(" ")
+    };
+    assert_eq!(round(&["a", "silent", "stopped", "apart"]), "");
+    assert_eq!(round(&["a"]), "apart@h stopped@h");
+    tokio::time::advance(Duration::from_secs(61)).await;
+    assert_eq!(round(&["a"]), "apart@h silent@h stopped@h");
+    assert_eq!(round(&[]), "");
+}

@@ -30,15 +30,17 @@ export function toggleIncident(clicked) {
   if (key && !unfolded.delete(key)) unfolded.add(key);
 }
 
-// Only a warning counts, so that a later join or deploy doesn't hide what went wrong. An open one comes first.
+// Only a warning counts, so that a later join or deploy doesn't hide what went wrong. An open one comes first,
+// but only while the status has a problem too: an agent that restarts may never record an end.
 export function drawLatestIncident(folded) {
   const warnings = folded?.incidents.filter((it) => it.warning) ?? [];
-  const latest = warnings.findLast((it) => it.open) ?? warnings.at(-1);
+  const open = !byId("attention").hidden && warnings.findLast((it) => it.open);
+  const latest = open || warnings.at(-1);
   byId("latest").hidden = !latest;
   if (!latest) return;
 
   const age = Math.max(0, now() - latest.at_ms);
-  show("latest-title", latest.open ? "Open incident" : "Latest incident");
+  show("latest-title", open ? "Open incident" : "Latest incident");
   show("latest-time", time(latest.at_ms), ` · ${duration(age)} ago`, Number.isFinite(latest.over_after_ms) && " · over");
   show("latest-text", latest.text);
 }

@@ -375,3 +375,22 @@ fn line_about_the_reporter_does_not_call_it_our_own_node() {
     let text = first(&logged(0, "a", own(Membership::Draining))).text;
     assert!(text.starts_with("a: that node is draining"), "{text}");
 }
+
+#[test]
+fn removal_in_steps_ends_when_its_last_peer_is_forgotten() {
+    #[rustfmt::skip]
+    let begin = [
+        Engine::Guarded { topology: web(), missing: 2, size: 4 },
+        Engine::Listed { topology: web(), added: vec![], again: vec![], absent: vec![name("b"), c()], total: 2 },
+        Engine::Forgotten { peer: name("b") },
+    ];
+    let begin = begin.map(|it| logged(0, "a", it)).join(";");
+    let end = logged(82_000, "a", Engine::Forgotten { peer: c() });
+    assert_ends(&begin, "the size of a step", &end);
+}
+
+#[test]
+fn silence_of_a_node_ends_with_its_crash() {
+    let incident = first("0 a alarm node_silent; 14000 a crashed; 14010 a agent_stopped");
+    assert_eq!(incident.over_after_ms, Some(14_000));
+}
