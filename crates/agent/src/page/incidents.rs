@@ -1,5 +1,6 @@
 //! The event `incidents`: the last day from all agents, folded.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use axum::body::Bytes;
@@ -39,6 +40,7 @@ struct Row<'a> {
     #[serde(flatten)]
     incident: &'a Incident,
     open: bool,
+    lost: &'a BTreeSet<String>,
     last_stop_ms: Option<u64>,
 }
 
@@ -78,6 +80,7 @@ fn data(merged: &Merged) -> Bytes {
     let rows = newest.iter().map(|incident| Row {
         incident,
         open: incident.is_open,
+        lost: &incident.lost,
         last_stop_ms: incident.last_stop_ms,
     });
     let data = Data {

@@ -102,6 +102,9 @@ pub struct Incident {
     /// Whether it lasts, by the word of an agent that has not gone.
     #[serde(skip)]
     pub is_open: bool,
+    /// The peers whose links it has cost, while it is open.
+    #[serde(skip)]
+    pub lost: BTreeSet<String>,
     /// The time of the last stop, if it is a deploy.
     #[serde(skip)]
     pub last_stop_ms: Option<u64>,
@@ -274,6 +277,11 @@ impl Draft<'_> {
         let shown = all
             .values()
             .skip(self.last_stop.map_or(0, before).min(omitted));
+        let is_open = self.end == End::Open && self.core.iter().any(|it| !it.is_gone);
+        let lost = self
+            .core
+            .iter()
+            .filter(|it| is_open && it.is(Kind::LinkDown));
         Incident {
             at_ms: self.at,
             kind: self.kind,
@@ -284,7 +292,8 @@ impl Draft<'_> {
             over_after_ms: self.end.over_at().map(after),
             events: shown.take(events).map(|it| it.event()).collect(),
             omitted,
-            is_open: self.end == End::Open && self.core.iter().any(|it| !it.is_gone),
+            is_open,
+            lost: lost.map(|it| it.peer().to_owned()).collect(),
             last_stop_ms: self.last_stop,
             last_ms: self.core.iter().map(|it| it.at).fold(self.at, u64::max),
             settled_ms: self.settled,

@@ -45,7 +45,7 @@ async function draw() {
       byId("cluster").hidden = false;
       const cluster = combine(status, mesh);
       const [summary, timeline] = [() => drawSummary(cluster, isLost), () => drawTimeline(entries, folded, shownEntries)];
-      const latest = () => drawLatestIncident(folded);
+      const latest = () => drawLatestIncident(folded, cluster);
       for (const part of [summary, latest, drawNodes, drawMatrix, drawGraph, timeline]) {
         await idleFrame();
         if (status) part(cluster);

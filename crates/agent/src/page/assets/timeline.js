@@ -31,10 +31,11 @@ export function toggleIncident(clicked) {
 }
 
 // Only a warning counts, so that a later join or deploy doesn't hide what went wrong. An open one comes first,
-// but only while the status has a problem too: an agent that restarts may never record an end.
-export function drawLatestIncident(folded) {
+// unless a lost node is no longer listed: an agent that has restarted meanwhile records no end.
+export function drawLatestIncident(folded, { nodes }) {
   const warnings = folded?.incidents.filter((it) => it.warning) ?? [];
-  const open = !byId("attention").hidden && warnings.findLast((it) => it.open);
+  const known = new Set(nodes.map((node) => node.name));
+  const open = warnings.findLast((it) => it.open && it.lost.every((name) => known.has(name)));
   const latest = open || warnings.at(-1);
   byId("latest").hidden = !latest;
   if (!latest) return;

@@ -158,6 +158,7 @@ mod tests {
             events: Vec::new(),
             omitted: 0,
             is_open: false,
+            lost: BTreeSet::new(),
             last_stop_ms: None,
             last_ms: 1000,
             settled_ms: 7000,
