@@ -115,8 +115,10 @@ impl<'a> Fates<'a> {
                 Ended::One(fault) => fault..=fault,
                 _ => Fault::Path(["", ""])..=Fault::Detached,
             };
-            let open = faults.extract_if(range, |fault, _| ended.has(*fault));
-            for (_, open) in open.filter(|(_, it)| !it.has_lapsed(seen.at)) {
+            let found = faults.range(range).map(|(fault, _)| *fault);
+            let found = Vec::from_iter(found.filter(|fault| ended.has(*fault)));
+            let open = found.iter().filter_map(|fault| faults.remove(fault));
+            for open in open.filter(|it| !it.has_lapsed(seen.at)) {
                 for place in open.by_reason.into_values() {
                     self.fates[place] = Fate::Ended(seen.index, how);
                 }
@@ -186,8 +188,10 @@ impl<'a> Fates<'a> {
             }
             Fact::Forgotten { peer } => {
                 let own = self.absent.entry(seen.node).or_default();
-                let done = own.extract_if(.., |_, peers| peers.remove(&**peer) && peers.is_empty());
-                for (topology, _) in Vec::from_iter(done) {
+                let done = own.iter_mut().filter_map(|(topology, peers)| {
+                    (peers.remove(&**peer) && peers.is_empty()).then_some(*topology)
+                });
+                for topology in Vec::from_iter(done) {
                     self.end(seen, Ended::One(Fault::Missing(topology)), "removed");
                 }
             }
