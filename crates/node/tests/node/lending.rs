@@ -35,14 +35,14 @@ impl Wake for Woken {
     }
 }
 
-fn program() -> Runtime {
-    let mut program = Builder::new_multi_thread();
-    program.worker_threads(1).enable_all().build().unwrap()
+fn one_thread() -> Runtime {
+    let mut runtime = Builder::new_multi_thread();
+    runtime.worker_threads(1).enable_all().build().unwrap()
 }
 
 impl Stage {
     fn new(program: &Handle, tls: Option<&Tls>) -> Self {
-        let runtime = Runtime::new().unwrap();
+        let runtime = one_thread();
         let worker = program.spawn(async { thread::current().id() });
         let builder = |name| {
             tls.into_iter()
@@ -88,10 +88,24 @@ impl Stage {
         reader == self.worker
     }
 
+    /// Sends on the nodes' own thread. On a busy machine each change of threads takes longer than
+    /// the pause that ends a streak.
+    fn chatter(&self) {
+        let (from, mut to) = (self.nodes[0].process(), self.nodes[1].process());
+        let sent = self.runtime.spawn(async move {
+            for _ in 0..20 {
+                from.send(&to.pid(), Term::from(0)).await.unwrap();
+                next(&mut to).await;
+            }
+        });
+        self.runtime.block_on(sent).unwrap();
+    }
+
     fn until_lent(&mut self) {
         let begun = Instant::now();
         while !self.is_lent() {
             assert!(begun.elapsed() < LIMIT, "the connection is never lent");
+            self.chatter();
         }
     }
 
@@ -148,7 +162,7 @@ fn messages_keep_their_order_when_the_program_blocks_in_a_burst_with_fragments_a
         .certfile(pki.path("node.pem"))
         .keyfile(pki.path("node.key"));
     for tls in [None, Some(&tls.build().unwrap())] {
-        let program = program();
+        let program = one_thread();
         let mut stage = Stage::new(program.handle(), tls);
         for _ in 0..10 {
             stage.until_lent();
@@ -161,7 +175,7 @@ fn messages_keep_their_order_when_the_program_blocks_in_a_burst_with_fragments_a
 #[test]
 fn connection_outlives_a_runtime_that_shuts_down_during_a_loan() {
     for _ in 0..10 {
-        let program = program();
+        let program = one_thread();
         let mut stage = Stage::new(program.handle(), None);
         stage.until_lent();
         stage.burst(|_| drop(program));
