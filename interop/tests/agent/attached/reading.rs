@@ -102,7 +102,13 @@ async fn watcher_returns_when_erl_eval_is_restored() -> Result<()> {
     let epmd = Epmd::start()?;
     let a = caller(Evaluator::Whole, &epmd, 1)?;
     let _b = start(&epmd, 2, NO_MESH)?;
-    let agent = Agent::start(&epmd, 1, Config::default()).await?;
+    // The default audit is due just when the watcher is trusted. A link leaves `nodes()` before its
+    // `nodedown` is sent, so that audit could see the last disconnect first.
+    let config = Config {
+        audit_interval: Duration::from_secs(3600),
+        ..Config::default()
+    };
+    let agent = Agent::start(&epmd, 1, config).await?;
     agent.list(1..=2);
     agent.until_connected(1).await;
     a.lose_evaluator()?;
