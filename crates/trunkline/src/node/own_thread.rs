@@ -66,7 +66,10 @@ impl Drop for OwnThread {
 
 /// The runtime is built here, because async code must not drop one.
 fn serve(report: oneshot::Sender<io::Result<Handle>>, until: &CancellationToken) {
-    match Builder::new_current_thread().enable_all().build() {
+    let mut runtime = Builder::new_current_thread();
+    // A flood keeps its connection's task ready. By default tokio would poll the other sockets only
+    // after 61 of its turns, which may take a tenth of a second.
+    match runtime.event_interval(4).enable_all().build() {
         Ok(runtime) => {
             report.send(Ok(runtime.handle().clone())).ok();
             runtime.block_on(until.cancelled());

@@ -25,7 +25,11 @@ pub(crate) async fn alone() -> Node {
 
 /// A node that is connected to `service`.
 pub(crate) async fn client_of(service: &Node) -> Node {
-    let client = builder("client").start().await.unwrap();
+    named_client_of("client", service).await
+}
+
+pub(crate) async fn named_client_of(name: &str, service: &Node) -> Node {
+    let client = builder(name).start().await.unwrap();
     let target = Target::new(service.name().clone()).on_port(service.core().port().unwrap());
     client.core().connect(&target).await.unwrap();
     client
