@@ -1,5 +1,6 @@
 //! `doctor` and `global` beside a Rust node that a BEAM node floods.
 
+use std::sync::{Mutex, mpsc};
 use std::time::Duration;
 
 use anyhow::Result;
@@ -51,5 +52,46 @@ fn doctor_names_the_full_rust_node_and_a_restarted_sender_is_not_throttled() -> 
     drop(sender);
     let sender = wait::until("the name is free", PATIENCE, || start("b@127.0.0.1").ok());
     assert_eq!(sender.eval("global:register_name(again, self())")?, "yes");
+    Ok(())
+}
+
+#[test]
+fn doctor_names_a_rust_node_that_drops_casts_until_they_have_run() -> Result<()> {
+    let (epmd, runtime) = (Epmd::start()?, Runtime::new()?);
+    let desk = Desk::new(&epmd, COOKIE)?;
+    let rust = Node::builder("img@127.0.0.1")
+        .cookie(COOKIE)
+        .epmd_port(epmd.port);
+    let rust = runtime.block_on(rust.max_mailboxes(4 << 20).start())?;
+    let (gate, closed) = mpsc::channel::<()>();
+    let closed = Mutex::new(closed);
+    rust.export_blocking("img", "slow", 1, move |(_,): (u64,)| {
+        closed.lock().is_ok_and(|it| it.recv().is_ok())
+    });
+    let sender = Otp::start(&epmd, "b@127.0.0.1", COOKIE, &[])?;
+    sender.eval("true = net_kernel:connect_node('img@127.0.0.1'), global:sync()")?;
+    let cast = |count: u32| {
+        sender.eval(&format!(
+            "[erpc:cast('img@127.0.0.1', img, slow, [N]) || N <- lists:seq(1, {count})], \
+             erpc:call('img@127.0.0.1', erlang, is_alive, [])"
+        ))
+    };
+    let doctor = || desk.say(&["doctor", "b@127.0.0.1"]);
+
+    // More than half of the limit waits, and all of it will run.
+    cast(400)?;
+    let said = doctor()?;
+    assert_eq!(said.code, 0, "{}", said.out);
+
+    cast(400)?;
+    let said = doctor()?;
+    let is_named = (said.out).contains("img@127.0.0.1: it has dropped casts of b@127.0.0.1");
+    assert!(said.code == 1 && is_named, "{}", said.out);
+    println!("{}", said.out);
+
+    drop(gate);
+    wait::until("doctor passes", PATIENCE, || {
+        doctor().ok().filter(|it| it.code == 0)
+    });
     Ok(())
 }

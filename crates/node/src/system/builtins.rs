@@ -45,6 +45,7 @@ pub(super) fn call(router: &Router, call: &Call) -> Outcome {
         },
         (["trunkline", "follows_tick_time"], []) => Some(settings.follow_tick_time.into()),
         (["trunkline", "full_mailboxes"], []) => Some(Term::list(full_mailboxes(router))),
+        (["trunkline", "dropped_casts"], []) => Some(Term::list(dropped_casts(router))),
         (["trunkline", "certificates"], []) => {
             let held = settings.route.tls.as_ref().and_then(Tls::held);
             held.map(|held| Held::to_term(&held))
@@ -69,6 +70,20 @@ fn full_mailboxes(router: &Router) -> Option<Term> {
     );
     let fix = "slow down the sender or speed up the receiving process, and restart this Rust node if that is stuck: \
                calls and global wait behind the queued messages";
+    Some(term!({(what.as_str()), (fix)}))
+}
+
+/// `{What, Fix}` for `doctor`, while a flood of casts lasts. Such a peer is not throttled.
+fn dropped_casts(router: &Router) -> Option<Term> {
+    let connections = router.connections();
+    let flood = connections.iter().find(|it| it.account.floods_casts())?;
+    let what = format!(
+        "it has dropped casts of {}: {} bytes are queued, and casts may use three quarters of {}",
+        flood.info.peer,
+        router.budget.used(),
+        router.budget.limit()
+    );
+    let fix = "send fewer casts, speed up the function that they call, or raise max_mailboxes";
     Some(term!({(what.as_str()), (fix)}))
 }
 

@@ -43,6 +43,13 @@ const FULL_MAILBOXES: Question = Question {
     whether: "its mailboxes are full",
 };
 
+const DROPPED_CASTS: Question = Question {
+    module: "trunkline",
+    function: "dropped_casts",
+    code: "casts_dropped",
+    whether: "it drops casts",
+};
+
 const SINGLETON_FAILS: Question = Question {
     module: "Elixir.Trunkline.Singleton.Alarm",
     function: "all",
@@ -81,7 +88,7 @@ pub(super) fn review(_: &Examination, report: &mut Report) {
 /// A call of a module that isn't loaded would wait for the node's code server.
 fn questions(member: &Member) -> &'static [Question] {
     match &member.kind {
-        Kind::Rust(_) => &[STUCK, FULL_MAILBOXES],
+        Kind::Rust(_) => &[STUCK, FULL_MAILBOXES, DROPPED_CASTS],
         Kind::Beam(it) if it.has_singleton_alarms && !it.is_stopping => &[SINGLETON_FAILS],
         _ => &[],
     }
