@@ -1,6 +1,6 @@
 //! `doctor` and `global` beside a Rust node that a BEAM node floods.
 
-use std::sync::{Mutex, mpsc};
+use std::sync::Mutex;
 use std::time::Duration;
 
 use anyhow::Result;
@@ -57,17 +57,15 @@ fn doctor_names_the_full_rust_node_and_a_restarted_sender_is_not_throttled() -> 
 
 #[test]
 fn doctor_names_a_rust_node_that_drops_casts_until_they_have_run() -> Result<()> {
+    static GATE: Mutex<()> = Mutex::new(());
     let (epmd, runtime) = (Epmd::start()?, Runtime::new()?);
     let desk = Desk::new(&epmd, COOKIE)?;
     let rust = Node::builder("img@127.0.0.1")
         .cookie(COOKIE)
         .epmd_port(epmd.port);
     let rust = runtime.block_on(rust.max_mailboxes(4 << 20).start())?;
-    let (gate, closed) = mpsc::channel::<()>();
-    let closed = Mutex::new(closed);
-    rust.export_blocking("img", "slow", 1, move |(_,): (u64,)| {
-        closed.lock().is_ok_and(|it| it.recv().is_ok())
-    });
+    rust.export_blocking("img", "slow", 1, |(_,): (u64,)| GATE.lock().is_ok());
+    let closed = GATE.lock();
     let sender = Otp::start(&epmd, "b@127.0.0.1", COOKIE, &[])?;
     sender.eval("true = net_kernel:connect_node('img@127.0.0.1'), global:sync()")?;
     let cast = |count: u32| {
@@ -89,9 +87,16 @@ fn doctor_names_a_rust_node_that_drops_casts_until_they_have_run() -> Result<()>
     assert!(said.code == 1 && is_named, "{}", said.out);
     println!("{}", said.out);
 
-    drop(gate);
-    wait::until("doctor passes", PATIENCE, || {
-        doctor().ok().filter(|it| it.code == 0)
-    });
+    // The call waits behind the casts.
+    drop(closed);
+    sender.eval("erpc:call('img@127.0.0.1', img, slow, [0])")?;
+    let said = doctor()?;
+    assert_eq!(said.code, 0, "{}", said.out);
+
+    // A later backlog is no flood.
+    let _closed = GATE.lock();
+    cast(400)?;
+    let said = doctor()?;
+    assert_eq!(said.code, 0, "{}", said.out);
     Ok(())
 }

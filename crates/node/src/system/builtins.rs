@@ -73,18 +73,19 @@ fn full_mailboxes(router: &Router) -> Option<Term> {
     Some(term!({(what.as_str()), (fix)}))
 }
 
-/// `{What, Fix}` for `doctor`, while a flood of casts lasts. Such a peer is not throttled.
-fn dropped_casts(router: &Router) -> Option<Term> {
+/// `{What, Fix}` for `doctor`, for each peer whose flood of casts lasts. Such a peer is not throttled.
+fn dropped_casts(router: &Router) -> Vec<Term> {
     let connections = router.connections();
-    let flood = connections.iter().find(|it| it.account.floods_casts())?;
-    let what = format!(
-        "it has dropped casts of {}: {} bytes are queued, and casts may use three quarters of {}",
-        flood.info.peer,
-        router.budget.used(),
-        router.budget.limit()
-    );
+    let floods = connections.iter().filter(|it| it.account.floods_casts());
+    let (used, limit) = (router.budget.used(), router.budget.limit());
     let fix = "send fewer casts, speed up the function that they call, or raise max_mailboxes";
-    Some(term!({(what.as_str()), (fix)}))
+    Vec::from_iter(floods.map(|flood| {
+        let what = format!(
+            "it has dropped casts of {}: {used} bytes are queued, and casts may use three quarters of {limit}",
+            flood.info.peer
+        );
+        term!({(what.as_str()), (fix)})
+    }))
 }
 
 /// `erlang:nodes/1`. `None`: a kind is invalid.
