@@ -12,7 +12,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [crates, topics, repeats, days, dist, platforms, sim, soak, quiet, cookies, clouds]
+        part: [crates, topics, repeats, compare, days, dist, platforms, sim, soak, quiet, cookies, clouds]
         otp: [28]
         include:
           - { part: topics, otp: 25 }

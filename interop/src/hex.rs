@@ -5,7 +5,6 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::Result;
-use trunkline_released::RELEASE;
 
 use crate::otp::Release;
 use crate::process::run;
@@ -47,11 +46,14 @@ pub fn release(project: &str) -> Result<PathBuf> {
     build(workspace::root(), project, &release_files()?, &folder)
 }
 
-/// The same project with the package and the binary of the last release. Only the long tier asks for
+/// The same project with the package and the binary of an earlier commit. Only the long tier asks for
 /// it, because of [`workspace::old_trunkline`].
-pub fn old_release(project: &str) -> Result<PathBuf> {
-    let files = files_of(&workspace::old_trunkline()?, "old_release_files")?;
-    let name = format!("built/{project}-{RELEASE}");
+pub fn old_release(project: &str, commit: &str) -> Result<PathBuf> {
+    let files = files_of(
+        &workspace::old_trunkline(commit)?,
+        &format!("release_files-{commit}"),
+    )?;
+    let name = format!("built/{project}-{commit}");
     let folder = Release::default().folder().join(name);
 
     // The project finds the package by a relative path.
@@ -61,7 +63,7 @@ pub fn old_release(project: &str) -> Result<PathBuf> {
         if root.exists() {
             fs::remove_dir_all(&root)?;
         }
-        workspace::old_source("elixir", &root)?;
+        workspace::old_source(commit, "elixir", &root)?;
         let fixtures = root.join(FIXTURES);
         fs::create_dir_all(&fixtures)?;
         run(Command::new("cp").arg("-r").arg(&source).arg(fixtures)).map(drop)

@@ -201,7 +201,7 @@ fn build() -> Result<PathBuf> {
 }
 
 /// The contents of all source files, as the stamp of a build.
-pub(crate) fn text_of(folder: &Path) -> Result<String> {
+pub fn text_of(folder: &Path) -> Result<String> {
     let mut entries: Vec<_> = fs::read_dir(folder)?.collect::<Result<_, _>>()?;
     entries.sort_by_key(fs::DirEntry::file_name);
     let mut text = String::new();

@@ -8,7 +8,6 @@ use std::sync::{LazyLock, OnceLock};
 use std::time::SystemTime;
 
 use anyhow::{Context, Result};
-use trunkline_released::RELEASE;
 
 use crate::process::run;
 
@@ -39,20 +38,32 @@ pub fn trunkline() -> &'static Path {
     })
 }
 
-/// The `trunkline` binary of the last release: the file with its commit's name in the folder
+/// The first eight digits of the commit that `name` means.
+///
+/// # Errors
+/// When the clone has no such commit.
+pub fn commit(name: &str) -> Result<String> {
+    let mut git = Command::new("git");
+    git.args(["rev-parse", "--verify", "--short=8", "--end-of-options"]);
+    let found = run(git.arg(format!("{name}^{{commit}}")).current_dir(root()));
+    let missing = || format!("no commit {name}: in a shallow clone, run `git fetch --unshallow`");
+    Ok(found.with_context(missing)?.trim().to_owned())
+}
+
+/// The `trunkline` binary of an earlier commit: the file with that name in the folder
 /// `TRUNKLINE_OLD_BINARIES`, else a debug build from git's history. The build takes minutes, so only
 /// the long tier asks for it.
 ///
 /// # Errors
 /// When the clone lacks that commit, or it does not build.
-pub fn old_trunkline() -> Result<PathBuf> {
+pub fn old_trunkline(commit: &str) -> Result<PathBuf> {
     if let Some(ready) = std::env::var_os("TRUNKLINE_OLD_BINARIES") {
-        return Ok(std::path::absolute(ready)?.join(RELEASE));
+        return Ok(std::path::absolute(ready)?.join(commit));
     }
 
-    let folder = target().join("interop/old-trunkline").join(RELEASE);
-    once(&folder.join("commit"), RELEASE, || {
-        old_source(".", &folder.join("source"))?;
+    let folder = target().join("interop/old-trunkline").join(commit);
+    once(&folder.join("commit"), commit, || {
+        old_source(commit, ".", &folder.join("source"))?;
         let mut build = cargo();
         build.args(["build", "--quiet", "--locked", "--bin", "trunkline"]);
         build.env("CARGO_TARGET_DIR", folder.join("target"));
@@ -61,14 +72,13 @@ pub fn old_trunkline() -> Result<PathBuf> {
     Ok(folder.join("target/debug/trunkline"))
 }
 
-/// Writes `path` of the last release below `folder`.
-pub(crate) fn old_source(path: &str, folder: &Path) -> Result<()> {
+/// Writes `path` of `commit` below `folder`.
+pub(crate) fn old_source(commit: &str, path: &str, folder: &Path) -> Result<()> {
     std::fs::create_dir_all(folder)?;
     let tar = folder.with_extension("tar");
     let mut archive = Command::new("git");
     archive.args(["archive", "--output"]).arg(&tar);
-    run(archive.args([RELEASE, path]).current_dir(root()))
-        .context("run `git fetch --unshallow`")?;
+    run(archive.args([commit, path]).current_dir(root())).context("run `git fetch --unshallow`")?;
     run(Command::new("tar").arg("-xf").arg(tar).current_dir(folder)).map(drop)
 }
 

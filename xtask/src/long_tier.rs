@@ -24,6 +24,7 @@ const STEPS: &[Step] = &[
     ("repeats", &[], "xtask test verbs --run-ignored only"),
     ("repeats", &[], "xtask test strategies --run-ignored only"),
     ("repeats", &[], "xtask test packaging --run-ignored only"),
+    ("compare", &[], "xtask compare"),
     ("days", &[], "xtask test fleet --run-ignored only day::hundred"),
     ("dist", &[("REAL_DIST", "1")], "xtask test packaging"),
     ("dist", &[], "xtask test agent --run-ignored only"),

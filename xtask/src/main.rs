@@ -4,6 +4,7 @@ mod bench;
 mod book;
 mod check;
 mod clouds;
+mod compare;
 mod dist;
 mod hex;
 mod layers;
@@ -39,6 +40,7 @@ usage: cargo xtask COMMAND
   lint    the rules that no compiler knows: arrows between crates, what they link, workflows, licences
   book    build the manual into target/book/html/, and check its links
   platforms     check that the code compiles for macOS, and the libraries with their oldest Rust
+  compare boot the tree and the last release in generated cases, and print where the tree is worse [CASES…] [--tree COMMIT] [--release COMMIT]
   clouds  compare requests and replies with the clouds' own clients [-k NAME]
   bench   measure, and write the tables of bench/RESULTS.md (or one step: codec, wire, agent, counted)
   sim     play faults in 10,000 simulated clusters [--seeds N] [--seed S] [--rule auto|tested|redial|plain]
@@ -62,6 +64,7 @@ fn main() -> ExitCode {
         Some("lint") => lint::run(),
         Some("book") => book::run(),
         Some("platforms") => platforms::run().and_then(|checks| run::report_not_run(&checks)),
+        Some("compare") => compare::run(&rest),
         Some("clouds") => clouds::run(&rest),
         Some("bench") => bench::run(&rest),
         Some("sim") => sim::run(&rest),

@@ -167,7 +167,7 @@ fn watch_keeps_its_rules_without_epmd() -> Result<()> {
 #[ignore = "builds an old agent: cargo xtask test --all repeats"]
 fn fleet_with_agents_of_the_last_release_drops_a_host_and_takes_it_back() -> Result<()> {
     let mut fleet = Watched::start(Setup {
-        other_agent: Some(workspace::old_trunkline()?),
+        other_agent: Some(workspace::old_trunkline(trunkline_released::RELEASE)?),
         rust_member: Some(3),
         ..hosts(5)
     })?;

@@ -6,6 +6,7 @@ use anyhow::Result;
 use rustix::process::Signal;
 use trunkline_interop::hex;
 use trunkline_interop::process::run;
+use trunkline_released::RELEASE;
 
 use super::site::{FIXED, Site, end};
 use crate::deploys::{AFTERMATH, COOKIE, Replica, built};
@@ -23,7 +24,7 @@ const CALL_COPIES: &str = r#"
 #[test]
 #[ignore = "builds an old agent: cargo xtask test --all repeats"]
 fn release_is_upgraded_and_rolled_back_with_one_singleton_and_no_warning() -> Result<()> {
-    let (old, new) = (hex::old_release("singleton_app")?, built()?);
+    let (old, new) = (hex::old_release("singleton_app", RELEASE)?, built()?);
     let mut site = Site::new(FIXED)?;
     site.has_singleton = true;
     site.built.clone_from(&old);

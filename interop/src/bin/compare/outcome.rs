@@ -1,0 +1,108 @@
+//! What a boot has cost the application, and when one outcome is worse than another.
+
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+/// Times that differ by at most this many seconds are equal.
+const NOISE: f64 = 1.5;
+
+/// A measure's name, its value, and the difference that doesn't count. Lower is better.
+type Measure = (&'static str, fn(&Outcome) -> f64, f64);
+
+#[rustfmt::skip]
+pub(crate) const MEASURES: &[Measure] = &[
+    ("exits", |outcome| outcome.exits.into(), 0.0),
+    ("boot", |outcome| outcome.boot.as_secs_f64(), NOISE),
+    ("missing-at-child", |outcome| outcome.missing_at_child as f64, 0.0),
+    ("missing-at-end", |outcome| outcome.missing_at_end as f64, 0.0),
+    ("copies", |outcome| outcome.copies.max(1) as f64, 0.0),
+    ("two-copies", |outcome| outcome.two_copies.as_secs_f64(), NOISE),
+    ("no-copy", |outcome| outcome.no_copy.as_secs_f64(), NOISE),
+    ("second-database", |outcome| outcome.second_database.into(), 0.0),
+    ("warnings", |outcome| outcome.warnings.len() as f64, 0.0),
+];
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Outcome {
+    /// Whether any node has ended by itself.
+    pub(crate) exits: bool,
+    /// The whole time of the case, if the application has not started.
+    pub(crate) boot: Duration,
+    /// The running peers that the child after `Trunkline` has no link to.
+    pub(crate) missing_at_child: usize,
+    pub(crate) missing_at_end: usize,
+    /// The most copies of the singleton that have run at once.
+    pub(crate) copies: usize,
+    pub(crate) two_copies: Duration,
+    pub(crate) no_copy: Duration,
+    pub(crate) second_database: bool,
+    pub(crate) warnings: Vec<String>,
+}
+
+/// The runs of one case.
+#[derive(Debug, Default)]
+pub(crate) struct Runs {
+    pub(crate) tree: Vec<Outcome>,
+    pub(crate) release: Vec<Outcome>,
+}
+
+/// A measure in which each run of the tree is worse than each run of the release.
+#[derive(Debug, PartialEq)]
+pub(crate) struct Difference {
+    pub(crate) measure: &'static str,
+    /// The release's worst value.
+    pub(crate) release: f64,
+    /// The tree's best value.
+    pub(crate) tree: f64,
+}
+
+impl Runs {
+    pub(crate) fn differences(&self) -> Vec<Difference> {
+        let difference = |(measure, value, noise): &Measure| {
+            let tree = self.tree.iter().map(value).reduce(f64::min)?;
+            let release = self.release.iter().map(value).reduce(f64::max)?;
+            (tree > release + noise).then_some(Difference {
+                measure,
+                release,
+                tree,
+            })
+        };
+        MEASURES.iter().filter_map(difference).collect()
+    }
+
+    /// What is wrong in each run of both versions.
+    pub(crate) fn common_fault(&self) -> Option<&'static str> {
+        let always = |holds: fn(&Outcome) -> bool| self.tree.iter().chain(&self.release).all(holds);
+        if always(|outcome| outcome.exits) {
+            return Some("a node exits");
+        }
+        if always(|outcome| outcome.second_database) {
+            return Some("two databases");
+        }
+        always(|outcome| outcome.copies > 1).then_some("two singletons")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn worse(tree: &[u64], release: &[u64]) -> bool {
+        let boot = |seconds: &u64| Outcome {
+            boot: Duration::from_secs(*seconds),
+            ..Outcome::default()
+        };
+        let [tree, release] = [tree, release].map(|runs| runs.iter().map(boot).collect());
+        !Runs { tree, release }.differences().is_empty()
+    }
+
+    #[test]
+    fn tree_is_worse_only_beyond_the_noise_and_in_each_run() {
+        assert!(worse(&[5, 4], &[1, 2]));
+        assert!(!worse(&[2], &[1]));
+        assert!(!worse(&[1], &[5]));
+        assert!(!worse(&[5, 1], &[1, 1]));
+        assert!(!worse(&[5, 5], &[1, 5]));
+    }
+}
