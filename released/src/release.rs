@@ -1,2 +1,2 @@
 /// The commit of the last release.
-pub const RELEASE: &str = "893593d6";
+pub const RELEASE: &str = "871d77f8";

@@ -119,7 +119,7 @@ mod tests {
         let status = serde_json::json!({
             "version": "1", "pid": 1, "uptime_ms": 1, "unlisted": [], "links": [], "broken_paths": [], "topologies": [],
             "node": { "name": node, "attached": true, "cookie_source": "", "epmd_port": 4369 },
-            "first_round_ended": true, "health": crate::health::Health::default(),
+            "first_round_ended": true, "standing": "alone", "health": crate::health::Health::default(),
         });
         Router::new().route("/api/v1/status", get(async move || Json(status)))
     }

@@ -41,7 +41,7 @@ pub struct LocalAgent {
     pub status: AgentStatus,
     /// Whether its first round of connects had ended when it sent the status.
     pub first_round_ended: bool,
-    /// The name of its node's place. Empty for an agent of the first release.
+    /// The name of its node's place.
     pub standing: String,
     /// The key `health` of its status.
     pub health: Health,
@@ -312,22 +312,16 @@ impl LocalAgent {
     }
 
     /// What the boot of its node does, and a tag. With the tag of an earlier answer it waits for a
-    /// change, without a limit. `None` if the agent is of the first release, which doesn't say.
+    /// change, without a limit.
     ///
     /// # Errors
     /// When the agent has ended, or gives no first answer.
-    pub async fn boot(
-        &self,
-        schema: Schema,
-        after: Option<u64>,
-    ) -> io::Result<Option<(BootStatus, u64)>> {
+    pub async fn boot(&self, schema: Schema, after: Option<u64>) -> io::Result<(BootStatus, u64)> {
         let tag = after.map(|it| it.to_string()).unwrap_or_default();
         let path = format!("/api/v1/boot?{},{tag}", schema_name(schema));
         let limit = after.map_or(TIMEOUT, |_| Duration::MAX);
-        match ask(&self.socket, "GET", &path, limit).await? {
-            (404, _) => Ok(None),
-            (_, body) => Ok(serde_json::from_slice(&body)?),
-        }
+        let (_, body) = ask(&self.socket, "GET", &path, limit).await?;
+        Ok(serde_json::from_slice(&body)?)
     }
 
     /// The cookie with which the agent reaches its node.

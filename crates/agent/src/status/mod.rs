@@ -90,8 +90,7 @@ pub(crate) struct FullStatus {
     #[serde(flatten)]
     pub(crate) status: AgentStatus,
     pub(crate) first_round_ended: bool,
-    /// The name of the node's place. An agent of the first release doesn't send it.
-    #[serde(default)]
+    /// The name of the node's place.
     pub(crate) standing: String,
     pub(crate) health: Health,
     /// The page's default port, if other nodes on this host may be pinned to it.

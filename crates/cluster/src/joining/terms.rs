@@ -3,7 +3,7 @@
 //! ```erlang
 //! application:set_env(trunkline, found, [{One, Other} | {One, Other, Refusal} | {Node, Peer, <<"unresolved">>, []}])
 //! %% A pair can't open a TCP connection. A triple's dial fails: Refusal is <<"cookie">> or <<"unknown">>.
-//! %% The last form explains a pair: Node finds no address for Peer. It has four elements, so that older agents skip it.
+//! %% The last form explains a pair: Node finds no address for Peer. It has four elements, so that it is no refusal.
 //! ```
 //!
 //! Names are binaries, because an atom would never be freed. Readers skip entries of other forms.

@@ -121,7 +121,6 @@ mod tests {
         let mut theirs = Unresolved::default();
         theirs.looked(&a, &look, &to[0]);
         assert_eq!(theirs.cause(&named), ours.cause(&named));
-        // Older agents have only this reader.
         assert!(parse_look(&look, &to[0]).unwrap().refused.is_empty());
 
         ours.tested(&a, &to, &Term::nil());

@@ -7,7 +7,6 @@
 //! ```
 //!
 //! The node sends them to its own `trunkline_agent`, on behalf of the agent that has decided it.
-//! Older agents ignore them.
 
 use std::fmt;
 use std::time::Duration;

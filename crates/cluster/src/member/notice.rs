@@ -44,10 +44,9 @@ pub struct Notice {
     pub word: Word,
     /// Other nodes that it saw stop on purpose, and how long each may still stay away.
     pub away: Vec<(NodeName, Duration)>,
-    /// More about a stop or an exit. Older agents send none, and ignore it.
+    /// More about a stop or an exit.
     pub detail: Option<Detail>,
-    /// The incarnations that have told it of their stop, and may still have links. Older agents
-    /// send none, and ignore them.
+    /// The incarnations that have told it of their stop, and may still have links.
     pub stopping: Vec<(NodeName, Creation)>,
 }
 
@@ -262,10 +261,6 @@ mod tests {
                 };
                 let term = longer.to_term();
                 assert_eq!(Notice::parse(&term), Some(longer));
-
-                // An older agent reads five fields at most.
-                let known = Term::tuple(term.as_tuple().unwrap()[..5].to_vec());
-                assert_eq!(Notice::parse(&known).as_ref(), Some(&notice));
                 assert_eq!(Notice::parse(&notice.to_term()), Some(notice));
             }
         }

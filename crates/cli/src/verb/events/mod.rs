@@ -113,7 +113,7 @@ fn no_agent(merged: &Merged) -> Failure {
     Failure::operation(
         "no agent answers with its events",
         unasked(merged).join("; "),
-        "only agents record events: start them with trunkline exec or run, or upgrade them",
+        "only agents record events: start them with trunkline exec or run",
     )
 }
 

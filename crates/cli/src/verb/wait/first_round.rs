@@ -52,17 +52,10 @@ impl Wait<'_> {
         // This schema waits longest. The node is asked only if its own makes a difference.
         let (mut schema, mut tag) = (None, None);
         loop {
-            let boot = match agent.boot(schema.unwrap_or(Schema::New), tag).await {
-                Ok(Some((boot, next))) => {
-                    tag = Some(next);
-                    boot
-                }
-                Ok(None) => {
-                    *self.obstacle = Failure::operation(OPEN, agent.node.as_str(), DOCTOR);
-                    return Ok(agent.first_round_ended);
-                }
-                Err(_) => return Ok(false),
+            let Ok((boot, next)) = agent.boot(schema.unwrap_or(Schema::New), tag).await else {
+                return Ok(false);
             };
+            tag = Some(next);
 
             let is_plain =
                 boot.step == BootStep::Waits || boot.step == BootStep::Goes && boot.cause.is_none();

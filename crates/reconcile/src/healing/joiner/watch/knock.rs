@@ -96,7 +96,7 @@ impl Report {
         let is_silent = |seen| match sign(seen) {
             Some(Sign::Silence { overrun }) => overrun <= OVERRUN,
             Some(Sign::Acknowledged) => true,
-            // An older Rust node can't try the host, so its call alone decides.
+            // If a witness can't try the host, its call alone decides.
             Some(Sign::CannotAsk) => is_witness && matches!(call, Some(Sign::Silence { .. })),
             _ => false,
         };
@@ -166,7 +166,7 @@ mod tests {
             ("a witness that relays no calls", SILENT, &["???? 5"], missed),
             ("the same beside another", SILENT, &["???? 5", SILENT], dead),
             ("the same far away", SILENT, &["-??? 1150 400"], missed),
-            ("an older Rust witness", SILENT, &["S??? 1000"], dead),
+            ("a witness that can't try the host", SILENT, &["S??? 1000"], dead),
         ];
         for (case, own, witnesses, meaning) in table {
             let witnesses = Vec::from_iter(witnesses.iter().copied().map(report));
