@@ -46,7 +46,11 @@ pub fn commit(name: &str) -> Result<String> {
     let mut git = Command::new("git");
     git.args(["rev-parse", "--verify", "--short=8", "--end-of-options"]);
     let found = run(git.arg(format!("{name}^{{commit}}")).current_dir(root()));
-    let missing = || format!("no commit {name}: in a shallow clone, run `git fetch --unshallow`");
+    let missing = || {
+        format!(
+            "no commit {name}: check the name, or in a shallow clone run `git fetch --unshallow`"
+        )
+    };
     Ok(found.with_context(missing)?.trim().to_owned())
 }
 

@@ -29,11 +29,24 @@ const LIMIT: Duration = Duration::from_secs(22);
 /// or when its faults are over, and all has been well for this long.
 const CALM: Duration = Duration::from_secs(4);
 
+const LEVELS: [&str; 5] = [
+    "[warning] ",
+    "[error] ",
+    "[critical] ",
+    "[alert] ",
+    "[emergency] ",
+];
+
 const SAMPLE: Duration = Duration::from_millis(100);
 const PATIENCE: Duration = Duration::from_secs(60);
 
 /// Something to do this long after the boot has begun.
 type Step = (Duration, Box<dyn FnOnce(&mut Site<'_>) -> Result<()>>);
+
+/// A node has ended before the boot under test. That is an outcome too.
+#[derive(Debug, thiserror::Error)]
+#[error("a node has ended")]
+struct Exited;
 
 /// `own` and `peers` are built releases. The nodes' logs are written to `log`.
 pub(crate) fn play(case: &Case, own: &Path, peers: &Path, log: &Path) -> Result<Outcome> {
@@ -42,20 +55,27 @@ pub(crate) fn play(case: &Case, own: &Path, peers: &Path, log: &Path) -> Result<
     let started = start_vms(case, &mut site, own, peers);
     drop(turn);
 
-    let outcome = started.and_then(|()| {
-        boot_peers(case, &mut site)?;
-        let earlier = Vec::from_iter(site.nodes.iter().map(|node| node.log().len()));
-        let steps = begin(case, &mut site)?;
-        let outcome = watch(case, &mut site, steps)?;
-        let warnings = warnings(&site.nodes, &earlier);
-        Ok(Outcome {
-            warnings,
-            ..outcome
-        })
-    });
+    let outcome = started
+        .and_then(|()| boot_peers(case, &mut site))
+        .and_then(|()| {
+            let earlier = Vec::from_iter(site.nodes.iter().map(|node| node.log().len()));
+            let steps = begin(case, &mut site)?;
+            let outcome = watch(case, &mut site, steps)?;
+            let warnings = warnings(&site.nodes, &earlier);
+            Ok(Outcome {
+                warnings,
+                ..outcome
+            })
+        });
     let titled = |node: &Node| format!("--- {}\n{}", node.address, node.log());
     fs::write(log, String::from_iter(site.nodes.iter().map(titled)))?;
-    outcome
+    match outcome {
+        Err(error) if error.is::<Exited>() => Ok(Outcome {
+            exits: true,
+            ..Outcome::default()
+        }),
+        outcome => outcome,
+    }
 }
 
 /// A host refuses connections until its application starts, as if no VM ran there.
@@ -69,14 +89,14 @@ fn start_vms(case: &Case, site: &mut Site<'_>, own: &Path, peers: &Path) -> Resu
             Some(_) => site.start(index, peers)?,
             None => site.start(index, own)?,
         }
-        until(&site.nodes[index], |_| true)?;
+        until(&mut site.nodes[index], |_| true)?;
     }
     Ok(())
 }
 
 fn boot_peers(case: &Case, site: &mut Site<'_>) -> Result<()> {
     let began = Instant::now();
-    let peers = site.nodes[1..].iter().zip(case.peers);
+    let peers = site.nodes[1..].iter_mut().zip(case.peers);
     for (earlier, (node, _)) in peers.filter(|(_, peer)| boots_first(**peer)).enumerate() {
         node.host.open_firewall()?;
         node.go()?;
@@ -202,25 +222,16 @@ fn watch(case: &Case, site: &mut Site<'_>, mut steps: Vec<Step>) -> Result<Outco
     Ok(outcome)
 }
 
-/// One line for each kind of warning or error after the byte `earlier` of each log. The first four
-/// words tell the kind, so that a repetition or another peer's name doesn't count.
+/// The warnings and errors after the byte `earlier` of each log.
 fn warnings(nodes: &[Node], earlier: &[usize]) -> Vec<String> {
-    let (mut kinds, mut lines) = (BTreeSet::new(), Vec::new());
+    let mut lines = BTreeSet::new();
     for (node, earlier) in nodes.iter().zip(earlier) {
         for line in node.log().get(*earlier..).unwrap_or_default().lines() {
-            let found = line
-                .split_once("[warning] ")
-                .or_else(|| line.split_once("[error] "));
-            let Some((_, text)) = found else { continue };
-            let words = text
-                .split(' ')
-                .filter(|word| !word.contains(char::is_numeric));
-            if kinds.insert(String::from_iter(words.take(4))) {
-                lines.push(text.to_owned());
-            }
+            let found = LEVELS.iter().find_map(|level| line.split_once(level));
+            lines.extend(found.map(|(_, text)| text.to_owned()));
         }
     }
-    lines
+    Vec::from_iter(lines)
 }
 
 fn boots_first(peer: Peer) -> bool {
@@ -238,13 +249,15 @@ fn at(time: Duration, step: impl FnOnce(&mut Site<'_>) -> Result<()> + 'static) 
     (time, Box::new(step))
 }
 
-fn until(node: &Node, holds: impl Fn(&State) -> bool) -> Result<()> {
-    let found = wait::within(PATIENCE, || node.state().filter(&holds));
-    let failed = || {
+fn until(node: &mut Node, holds: impl Fn(&State) -> bool) -> Result<()> {
+    let found = wait::within(PATIENCE, || match node.process.as_mut()?.ended() {
+        Some(_) => Some(Err(Exited.into())),
+        None => node.state().filter(&holds).map(|_| Ok(())),
+    });
+    found.with_context(|| {
         format!(
             "the node on {} did not come up before the boot",
             node.address
         )
-    };
-    found.map(drop).with_context(failed)
+    })?
 }

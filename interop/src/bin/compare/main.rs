@@ -28,17 +28,19 @@ const RUNS: usize = 3;
 /// A case mostly waits.
 const JOBS_PER_CORE: usize = 12;
 
+const USAGE: &str = "usage: cargo xtask compare [CASES…] [--tree COMMIT] [--release COMMIT]";
+
 /// A build of the application.
 struct Version {
-    /// `None` for the working tree, whose outcomes are never kept.
-    commit: Option<String>,
+    /// `tree`, or the release's commit.
+    name: String,
     built: PathBuf,
 }
 
 struct Comparison {
     tree: Version,
     release: Version,
-    /// Has the logs of each case's last run, and the kept outcomes.
+    /// Has the logs, and the release's outcomes.
     folder: PathBuf,
     /// Changes with the code that an outcome depends on.
     stamp: u64,
@@ -51,6 +53,7 @@ fn main() -> Result<()> {
         match arg.as_str() {
             "--tree" => tree = Some(args.next().context("--tree needs a commit")?),
             "--release" => release = args.next().context("--release needs a commit")?,
+            _ if arg.starts_with('-') => bail!("{USAGE}"),
             _ => patterns.push(Pattern::parse(&arg)?),
         }
     }
@@ -62,7 +65,7 @@ fn main() -> Result<()> {
         "no case has these values: each has at most two, from different dimensions"
     );
 
-    let comparison = Comparison::new(tree, release)?;
+    let comparison = Comparison::new(tree, &release)?;
     let mut results = Vec::from_iter(cases.iter().map(|case| (case, Runs::default())));
     for round in 0..RUNS {
         comparison.play_round(round, &mut results)?;
@@ -80,7 +83,7 @@ fn main() -> Result<()> {
 }
 
 impl Comparison {
-    fn new(tree: Option<String>, release: String) -> Result<Self> {
+    fn new(tree: Option<String>, release: &str) -> Result<Self> {
         let mut stamp = DefaultHasher::new();
         let code = [
             include_str!("boot.rs"),
@@ -89,9 +92,23 @@ impl Comparison {
         ];
         let fixture = release::text_of(&workspace::root().join("interop/fixtures").join(PROJECT))?;
         (code, fixture).hash(&mut stamp);
+
+        eprintln!("compare: building both versions");
+        // A branch moves, so nothing is kept under its name.
+        let name = workspace::commit(release)?;
+        let tree = match tree {
+            Some(commit) => hex::old_release(PROJECT, &workspace::commit(&commit)?)?,
+            None => hex::release(PROJECT)?,
+        };
         Ok(Self {
-            tree: Version::build(tree)?,
-            release: Version::build(Some(release))?,
+            tree: Version {
+                name: "tree".to_owned(),
+                built: tree,
+            },
+            release: Version {
+                built: hex::old_release(PROJECT, &name)?,
+                name,
+            },
             folder: otp::Release::default().folder().join("compared"),
             stamp: stamp.finish(),
         })
@@ -112,7 +129,7 @@ impl Comparison {
         let next = || jobs.lock().expect("no job panics with the lock").pop();
         let work = || {
             while let Some((case, version, outcomes)) = next() {
-                match self.outcome(case, version, round == 0) {
+                match self.outcome(case, version, round) {
                     Ok(outcome) => outcomes.push(outcome),
                     Err(error) => {
                         while next().is_some() {}
@@ -131,52 +148,30 @@ impl Comparison {
         })
     }
 
-    fn outcome(&self, case: &Case, version: &Version, may_be_kept: bool) -> Result<Outcome> {
+    fn outcome(&self, case: &Case, version: &Version, round: usize) -> Result<Outcome> {
+        let folder = self.folder.join(case.name());
+        fs::create_dir_all(&folder)?;
+        let is_release = version.name == self.release.name;
+        let kept = folder.join(format!("{}-{:x}.json", version.name, self.stamp));
+        if is_release
+            && round == 0
+            && let Ok(bytes) = fs::read(&kept)
+        {
+            return serde_json::from_slice(&bytes)
+                .with_context(|| format!("delete {}", kept.display()));
+        }
+
         let peers = if case.has_old_peers {
             &self.release
         } else {
             version
         };
-        let folder = self.folder.join(case.name());
-        fs::create_dir_all(&folder)?;
-        let kept = format!(
-            "{}-beside-{}-{:x}.json",
-            version.name(),
-            peers.name(),
-            self.stamp
-        );
-        let kept = folder.join(kept);
-        if may_be_kept && let Ok(bytes) = fs::read(&kept) {
-            return serde_json::from_slice(&bytes)
-                .with_context(|| format!("delete {}", kept.display()));
-        }
-
-        let log = folder.join(format!("{}.log", version.name()));
+        let log = folder.join(format!("{}-{}.log", version.name, round + 1));
         let outcome = boot::play(case, &version.built, &peers.built, &log);
         let outcome = outcome.with_context(|| format!("see {}", log.display()))?;
-        if version.commit.is_some() {
+        if is_release {
             fs::write(kept, serde_json::to_vec(&outcome)?)?;
         }
         Ok(outcome)
-    }
-}
-
-impl Version {
-    fn build(name: Option<String>) -> Result<Self> {
-        // A branch moves, so nothing is kept under its name.
-        let commit = name.as_deref().map(workspace::commit).transpose()?;
-        eprintln!(
-            "compare: building {}",
-            commit.as_deref().unwrap_or("the tree")
-        );
-        let built = match &commit {
-            Some(commit) => hex::old_release(PROJECT, commit)?,
-            None => hex::release(PROJECT)?,
-        };
-        Ok(Self { commit, built })
-    }
-
-    fn name(&self) -> &str {
-        self.commit.as_deref().unwrap_or("tree")
     }
 }

@@ -1,5 +1,6 @@
 //! What a boot has cost the application, and when one outcome is worse than another.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -7,20 +8,21 @@ use serde::{Deserialize, Serialize};
 /// Times that differ by at most this many seconds are equal.
 const NOISE: f64 = 1.5;
 
-/// A measure's name, its value, and the difference that doesn't count. Lower is better.
-type Measure = (&'static str, fn(&Outcome) -> f64, f64);
+/// A measure's name, its value in one of a case's runs, and the difference that doesn't count. Lower
+/// is better.
+type Measure = (&'static str, fn(&Outcome, &Runs) -> f64, f64);
 
 #[rustfmt::skip]
 pub(crate) const MEASURES: &[Measure] = &[
-    ("exits", |outcome| outcome.exits.into(), 0.0),
-    ("boot", |outcome| outcome.boot.as_secs_f64(), NOISE),
-    ("missing-at-child", |outcome| outcome.missing_at_child as f64, 0.0),
-    ("missing-at-end", |outcome| outcome.missing_at_end as f64, 0.0),
-    ("copies", |outcome| outcome.copies.max(1) as f64, 0.0),
-    ("two-copies", |outcome| outcome.two_copies.as_secs_f64(), NOISE),
-    ("no-copy", |outcome| outcome.no_copy.as_secs_f64(), NOISE),
-    ("second-database", |outcome| outcome.second_database.into(), 0.0),
-    ("warnings", |outcome| outcome.warnings.len() as f64, 0.0),
+    ("exits", |outcome, _| outcome.exits.into(), 0.0),
+    ("boot", |outcome, _| outcome.boot.as_secs_f64(), NOISE),
+    ("missing-at-child", |outcome, _| outcome.missing_at_child as f64, 0.0),
+    ("missing-at-end", |outcome, _| outcome.missing_at_end as f64, 0.0),
+    ("copies", |outcome, _| outcome.copies.max(1) as f64, 0.0),
+    ("two-copies", |outcome, _| outcome.two_copies.as_secs_f64(), NOISE),
+    ("no-copy", |outcome, _| outcome.no_copy.as_secs_f64(), NOISE),
+    ("second-database", |outcome, _| outcome.second_database.into(), 0.0),
+    ("warnings", |outcome, runs| runs.new_warnings(outcome).len() as f64, 0.0),
 ];
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -53,22 +55,46 @@ pub(crate) struct Difference {
     pub(crate) measure: &'static str,
     /// The release's worst value.
     pub(crate) release: f64,
-    /// The tree's best value.
+    /// The tree's worst value.
     pub(crate) tree: f64,
 }
 
 impl Runs {
     pub(crate) fn differences(&self) -> Vec<Difference> {
         let difference = |(measure, value, noise): &Measure| {
-            let tree = self.tree.iter().map(value).reduce(f64::min)?;
+            let value = |outcome| value(outcome, self);
             let release = self.release.iter().map(value).reduce(f64::max)?;
-            (tree > release + noise).then_some(Difference {
+            let tree = self.tree.iter().map(value).reduce(f64::max)?;
+            let is_worse = self
+                .tree
+                .iter()
+                .all(|outcome| value(outcome) > release + noise);
+            is_worse.then_some(Difference {
                 measure,
                 release,
                 tree,
             })
         };
         MEASURES.iter().filter_map(difference).collect()
+    }
+
+    /// One line for each kind of warning that no run of the release has.
+    pub(crate) fn new_warnings<'a>(&self, outcome: &'a Outcome) -> Vec<&'a String> {
+        let mut kinds = BTreeMap::from_iter(outcome.warnings.iter().map(|line| (kind(line), line)));
+        for line in self.release.iter().flat_map(|run| &run.warnings) {
+            kinds.remove(&kind(line));
+        }
+        kinds.into_values().collect()
+    }
+
+    /// Whether a race costs only the tree a node or a database, in most of its runs.
+    pub(crate) fn is_often_fatal(&self) -> bool {
+        let count = |runs: &[Outcome]| {
+            runs.iter()
+                .filter(|it| it.exits || it.second_database)
+                .count()
+        };
+        count(&self.release) == 0 && (2..self.tree.len()).contains(&count(&self.tree))
     }
 
     /// What is wrong in each run of both versions.
@@ -82,6 +108,14 @@ impl Runs {
         }
         always(|outcome| outcome.copies > 1).then_some("two singletons")
     }
+}
+
+/// The first four words without a digit, so that another peer's name or another time doesn't count.
+fn kind(warning: &str) -> String {
+    let words = warning
+        .split(' ')
+        .filter(|word| !word.contains(char::is_numeric));
+    words.take(4).collect()
 }
 
 #[cfg(test)]
@@ -104,5 +138,23 @@ mod tests {
         assert!(!worse(&[1], &[5]));
         assert!(!worse(&[5, 1], &[1, 1]));
         assert!(!worse(&[5, 5], &[1, 5]));
+    }
+
+    #[test]
+    fn new_kind_of_warning_is_worse_even_if_another_has_gone() {
+        let is_worse = |tree: &str, release: &str| {
+            let [tree, release] = [tree, release].map(|line| {
+                vec![Outcome {
+                    warnings: vec![line.to_owned()],
+                    ..Outcome::default()
+                }]
+            });
+            !Runs { tree, release }.differences().is_empty()
+        };
+        assert!(is_worse("the boot waits", "a source has failed"));
+        assert!(!is_worse(
+            "cannot connect to a@10.0.0.4",
+            "cannot connect to a@10.0.0.5"
+        ));
     }
 }

@@ -55,7 +55,7 @@ impl Price {
 
 /// Returns the number of cases that are worse than the prices allow.
 pub(crate) fn print(results: &[(&Case, Runs)], prices: &[Price]) -> usize {
-    let (mut worse, mut wrong) = (Vec::new(), Vec::new());
+    let (mut worse, mut wrong, mut races) = (Vec::new(), Vec::new(), Vec::new());
     let mut intended = BTreeMap::<&str, Vec<Row<'_>>>::new();
     for (case, runs) in results {
         let mut by_price = BTreeMap::<_, Vec<_>>::new();
@@ -68,12 +68,16 @@ pub(crate) fn print(results: &[(&Case, Runs)], prices: &[Price]) -> usize {
             let rows = reason.map_or(&mut worse, |reason| intended.entry(reason).or_default());
             rows.push((case, describe(&differences, runs)));
         }
+        if runs.is_often_fatal() {
+            races.push((*case, "a node exits, or makes a second database".to_owned()));
+        }
         if let Some(fault) = runs.common_fault().filter(|_| case.lasting_peers() > 0) {
             wrong.push((*case, fault.to_owned()));
         }
     }
 
     section("Wrong in both versions, beside a running peer", wrong);
+    section("Worse in most runs, but not in all", races);
     for (reason, rows) in intended {
         section(&format!("Intended: {reason}"), rows);
     }
@@ -88,8 +92,7 @@ fn describe(differences: &[Difference], runs: &Runs) -> String {
         .join(", ")
         .replace(".0", "");
     if differences.iter().any(|it| it.measure == "warnings") {
-        let new = runs.tree[0].warnings.iter();
-        for warning in new.filter(|it| !runs.release[0].warnings.contains(it)) {
+        for warning in runs.new_warnings(&runs.tree[0]) {
             text += &format!("\n        {warning:.150}");
         }
     }
