@@ -22,8 +22,9 @@ use crate::report::{PRICES, Price};
 
 const PROJECT: &str = "compare_app";
 
-/// A case counts as worse when it is so in this many runs of both versions.
-const RUNS: usize = 3;
+/// A case counts as worse when it is so in this many runs of both versions. Some boots race with
+/// `await`, and three runs let one such case through in a whole comparison.
+const RUNS: usize = 6;
 
 /// A case mostly waits.
 const JOBS_PER_CORE: usize = 12;
@@ -68,7 +69,7 @@ fn main() -> Result<()> {
     let comparison = Comparison::new(tree, &release)?;
     let mut results = Vec::from_iter(cases.iter().map(|case| (case, Runs::default())));
     for round in 0..RUNS {
-        comparison.play_round(round, &mut results)?;
+        comparison.play_round(round, &mut results, &prices)?;
     }
     let worse = report::print(&results, &prices);
     println!(
@@ -114,14 +115,23 @@ impl Comparison {
         })
     }
 
-    /// The first round plays each case, and a later one those that are still worse.
-    fn play_round(&self, round: usize, results: &mut [(&Case, Runs)]) -> Result<()> {
+    /// The first round plays each case, and a later one those that are still worse than their price.
+    fn play_round(
+        &self,
+        round: usize,
+        results: &mut [(&Case, Runs)],
+        prices: &[Price],
+    ) -> Result<()> {
         let mut jobs = Vec::new();
         for (case, runs) in results {
-            if round == 0 || !runs.differences().is_empty() {
+            let is_paid = |difference| prices.iter().any(|price| price.covers(case, difference));
+            if round == 0 || !runs.differences().iter().all(is_paid) {
                 jobs.push((*case, &self.tree, &mut runs.tree));
                 jobs.push((*case, &self.release, &mut runs.release));
             }
+        }
+        if jobs.is_empty() {
+            return Ok(());
         }
         eprintln!("compare: round {} has {} cases", round + 1, jobs.len() / 2);
 

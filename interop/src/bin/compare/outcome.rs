@@ -94,7 +94,7 @@ impl Runs {
                 .filter(|it| it.exits || it.second_database)
                 .count()
         };
-        count(&self.release) == 0 && (2..self.tree.len()).contains(&count(&self.tree))
+        count(&self.release) == 0 && (3..self.tree.len()).contains(&count(&self.tree))
     }
 
     /// What is wrong in each run of both versions.

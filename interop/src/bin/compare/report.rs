@@ -47,7 +47,7 @@ impl Price {
         })
     }
 
-    fn covers(&self, case: &Case, difference: &Difference) -> bool {
+    pub(crate) fn covers(&self, case: &Case, difference: &Difference) -> bool {
         let bound = self.bounds.get(difference.measure);
         self.cases.matches(case) && bound.is_some_and(|most| difference.tree <= *most)
     }
