@@ -75,7 +75,7 @@ defmodule Trunkline do
   @name ~S'eval "$(trunkline env --with-cookie)"'
 
   @typedoc """
-  The main keys of `status/0`. `links` has all visible nodes that are connected, and `unlisted` the peers that have left the list.
+  The main keys of `status/0`. `links` has all visible nodes that are connected, and `unlisted` those that the agent had forgotten.
   """
   @type status :: %{
           :version => String.t(),
@@ -85,10 +85,12 @@ defmodule Trunkline do
           :links => [String.t()],
           :unlisted => [peer()],
           :first_round_ended => boolean(),
+          :standing => String.t(),
+          :health => map(),
           optional(atom()) => term()
         }
 
-  @typedoc "A topology. Its `state` is `active`, `left` or `off`, and `listed` counts this node too."
+  @typedoc "A topology. Its `state` is `active` or `off`, and `listed` counts this node too."
   @type topology :: %{
           :name => String.t(),
           :strategy => String.t(),

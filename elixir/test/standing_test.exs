@@ -84,4 +84,38 @@ defmodule Trunkline.StandingTest do
     log = capture_log(fn -> Task.await(start_boot([new(has_round_ended: false, boot: boot(:waits, silence))])) end)
     assert log =~ "no listed peer has answered after 1 ms, the application starts anyway"
   end
+
+  defp doubt(changes \\ []), do: new([has_round_ended: false, holds_claims: true, boot: boot(:waits)] ++ changes)
+
+  test "a doubt holds a singleton's start, and the log doesn't say that the application starts" do
+    log =
+      capture_log(fn ->
+        Task.await(start_boot([doubt()]))
+        waiting = Task.async(fn -> Boot.await_doubt(:job) end)
+        assert Task.yield(waiting, 300) == nil
+        stand(new())
+        assert Task.await(waiting, 60_000) == :ok
+      end)
+
+    assert log =~ "the boot waits up to 600000 ms for a peer"
+    refute log =~ "starts anyway"
+  end
+
+  test "a doubt ends at its limit beside an agent that hangs, and holds nothing with await: 0" do
+    Task.await(start_boot([doubt(doubt_limit: 200)]))
+    assert Boot.await_doubt(:job) == :ok
+    assert Boot.await_round(:infinity) == :ok
+
+    stand(new())
+    assert stand(doubt()).held?
+    Application.put_env(:trunkline, :await, 0)
+    assert Boot.await_doubt(:job) == :ok
+  end
+
+  test "a name is taken once its atom exists" do
+    name = "atom_#{System.unique_integer([:positive])}"
+    assert stand(%{taken(:job, true) | taken: [{<<131, 119, byte_size(name), name::binary>>, true}]}).taken == %{}
+    atom = String.to_atom(name)
+    assert Standing.get().taken == %{atom => true}
+  end
 end

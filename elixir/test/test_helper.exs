@@ -43,7 +43,11 @@ defmodule Trunkline.TestStanding do
   @doc "That of a node that has joined, with these changes."
   def new(changes \\ []) do
     joined = %{has_round_ended: true, boot: boot(:goes), holds_claims: false, holds_claims_when_cut: false}
-    Enum.into(changes, Map.merge(joined, %{taken: [], lease: nil, round_trip: nil}))
+
+    Enum.into(
+      changes,
+      Map.merge(joined, %{doubt_limit: 600_000, has_left: false, taken: [], lease: nil, round_trip: nil})
+    )
   end
 
   def boot(step, changes \\ []), do: Enum.into(changes, %{step: step, cause: nil, fix: nil, members: []})

@@ -1,6 +1,5 @@
 //! What the driver is asked to do, and how it went.
 
-use alloc::vec::Vec;
 use core::net::IpAddr;
 
 use trunkline_proto::{Creation, NodeName, Reason};
@@ -35,26 +34,6 @@ pub enum Action {
     Look {
         /// The peer and its address.
         target: Dial,
-    },
-    /// Make the local node leave gently: `global:disconnect/0`; then
-    /// [`crate::Engine::leave_result`].
-    Leave {
-        /// The topology that no longer lists our node.
-        topology: TopologyId,
-    },
-    /// Which of these nodes have an agent of ours (a hidden `trunkline-…` connected to them)? Then
-    /// [`crate::Engine::agents`].
-    FindAgents {
-        /// The living peer that no source lists.
-        leaver: NodeName,
-        /// The leaver, and the nodes whose agents could ask it.
-        among: Vec<NodeName>,
-    },
-    /// Ask this peer, which has no agent, to leave gently: `global:disconnect/0` there. No answer
-    /// is expected.
-    AskLeave {
-        /// The peer.
-        peer: NodeName,
     },
     /// Cut the link: the operator chose `on_removed = "disconnect"`. The link event follows.
     Disconnect {

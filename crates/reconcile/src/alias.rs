@@ -149,7 +149,7 @@ impl Engine {
                 let member = topology.members.entry(listed.clone()).or_insert(member);
                 member.presence.listed(&source, state.kind);
 
-                // A list that never had our node must not seem to drop it, or the node would leave.
+                // A list that never had our node must not seem to drop it.
                 state.own.retain(|it| it.node != *listed);
                 if state.own.is_empty() {
                     topology.own.0.remove(&source);

@@ -42,10 +42,9 @@ pub struct Config {
     pub removal_grace: Duration,
     /// The largest part of a topology, the local node included, that is removed in one step. A step
     /// lasts `removal_grace` and can always remove one node. When more than that, or more than a
-    /// tenth, is missing at once, the source is doubted: living peers stay and are dialled, and no
-    /// node leaves. Default 0.5.
+    /// tenth, is missing at once, the source is doubted. Default 0.5.
     pub removal_guard: Fraction,
-    /// What happens to a living node that no source lists any more. Default: it leaves by itself.
+    /// What happens to a living node that no source lists any more. Default: it stays until it restarts.
     pub on_removed: OnRemoved,
     /// How often the whole list of links is compared with the wanted ones. Default 30 s.
     pub audit_interval: Duration,
@@ -55,9 +54,6 @@ pub struct Config {
     /// A timer that fires later than this means that the process was suspended. What it knew is
     /// then outdated, and no node is removed because of it. Default 5 s.
     pub freeze: Duration,
-    /// How long a living peer that was removed has to leave by itself before other agents act.
-    /// Default 10 s.
-    pub leave_grace: Duration,
 }
 
 impl Default for Config {
@@ -80,7 +76,6 @@ impl Default for Config {
             audit_interval: Duration::from_secs(30),
             expected_size: 1,
             freeze: Duration::from_secs(5),
-            leave_grace: Duration::from_secs(10),
         }
     }
 }
@@ -88,12 +83,10 @@ impl Default for Config {
 /// What to do with a living node that no topology lists any more.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub enum OnRemoved {
-    /// Its link stays until the node leaves by itself. The local node leaves, too. `"leave"` in the
-    /// file.
+    /// It stays until it restarts, and is dropped if its host dies. `"leave"` in the file.
     #[default]
     Keep,
-    /// No node leaves, our own included, and living peers are dialled as if they were listed.
-    /// `"keep"` in the file.
+    /// It is dialled as if it were listed, and no node is dropped. `"keep"` in the file.
     KeepAll,
     /// `disconnect_node`. With `prevent_overlapping_partitions` (default since OTP 25) this can cut
     /// other links of the mesh for a moment.

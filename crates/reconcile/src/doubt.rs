@@ -1,11 +1,10 @@
 //! Answers that suddenly lack many living nodes. They end no link, however long they last.
 //!
-//! While a topology is doubted, no node leaves it, and living peers stay members and are dialled
-//! in the incarnation that was listed. Dead peers are removed only after a dial has failed.
+//! While a topology is doubted, `on_removed = "disconnect"` cuts no node off, and a dead peer is
+//! removed only after it has been away for a grace.
 
 use trunkline_proto::{Instant, NodeName};
 
-use crate::evidence::Kind;
 use crate::incarnation::Check;
 use crate::peer::Peer;
 use crate::retries::answers;
@@ -17,13 +16,12 @@ impl Topology {
     /// allows, until none is missing.
     pub(crate) fn doubt(&mut self, guard: Fraction) {
         let members = self.members.values().map(|member| &member.presence);
-        let own = [&self.own].into_iter().filter(|_| !self.left);
         let missing = members
-            .chain(own)
-            .filter(|it| it.is_missing() && it.any(Kind::Authoritative))
+            .chain([&self.own])
+            .filter(|it| it.is_off_complete_list())
             .count();
-        // If the doubt ended sooner, a running node that was unlisted with many others would leave
-        // as soon as those have died.
+        // If the doubt ended sooner, a running node that was unlisted with many others would be cut
+        // off as soon as those have died.
         self.doubted = missing > self.believable(guard) || (self.doubted && missing > 0);
     }
 
@@ -38,17 +36,37 @@ impl Topology {
 }
 
 impl Engine {
-    /// Whether a node should go when a complete list lacks it.
+    /// Whether a node that a complete list lacks is taken to be on its way out.
     pub(crate) fn believes(&self, topology: &Topology) -> bool {
         !topology.doubted && self.config.on_removed != OnRemoved::KeepAll
     }
 
+    /// Whether such a node loses its links although it runs.
+    pub(crate) fn cuts_off(&self, topology: &Topology) -> bool {
+        self.believes(topology) && self.config.on_removed == OnRemoved::Disconnect
+    }
+
     /// Whether all topologies that hold the peer miss it in a complete list.
     pub(crate) fn is_unlisted(&self, name: &NodeName) -> bool {
-        let listings = self.peers.get(name).into_iter().flat_map(|p| &p.listings);
-        let mut members =
-            listings.filter_map(|(id, listed)| self.topologies.get(id)?.members.get(listed));
-        members.all(|m| m.presence.is_missing() && m.presence.any(Kind::Authoritative))
+        let mut members = self
+            .peers
+            .get(name)
+            .into_iter()
+            .flat_map(|it| self.members(it));
+        members.all(|member| member.presence.is_off_complete_list())
+    }
+
+    /// Whether the end of this link is no news, because the peer has left a list that is believed.
+    pub(crate) fn is_loss_expected(&self, name: &NodeName) -> bool {
+        let listings = self.peers.get(name).into_iter().flat_map(|it| &it.listings);
+        let mut topologies = listings.filter_map(|(id, _)| self.topologies.get(id));
+        self.is_unlisted(name) && (topologies.all(|it| self.believes(it)) || !self.wants(name))
+    }
+
+    /// Whether the peer has no link, and no dial is likely to bring one.
+    pub(crate) fn is_away(&self, name: &NodeName) -> bool {
+        let is_silent = self.peers.get(name).is_none_or(is_silent);
+        !self.links.contains_key(name) && (is_silent || !self.wants(name))
     }
 
     /// Whether removing this peer ends no link. It never had one, or the last dial found it dead
@@ -57,8 +75,8 @@ impl Engine {
     pub(crate) fn is_dead(&self, name: &NodeName) -> bool {
         let grace = self.config.removal_grace;
         let away = |since: &Instant| self.now.saturating_since(*since) >= grace;
-        let silent = |peer: &Peer| peer.reason.as_ref().is_some_and(|why| !answers(why));
-        let dead = |peer: &Peer| !peer.ever || silent(peer) && self.lost.get(name).is_none_or(away);
+        let dead =
+            |peer: &Peer| !peer.ever || is_silent(peer) && self.lost.get(name).is_none_or(away);
         let gone = self.peers.get(name).is_none_or(dead) || self.check_is(name, Check::Replaced);
         !self.links.contains_key(name) && gone
     }
@@ -85,4 +103,8 @@ impl Engine {
         let alarm = own || many || goes_on && missing > 0;
         alarm.then_some(Alarm::Shrunk { missing, size })
     }
+}
+
+fn is_silent(peer: &Peer) -> bool {
+    peer.reason.as_ref().is_some_and(|why| !answers(why))
 }

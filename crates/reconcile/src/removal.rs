@@ -9,7 +9,7 @@ use crate::evidence::{Kind, TopologyId};
 use crate::peer::Unlisted;
 use crate::timer::Timer;
 use crate::topology::{Liveness, Step};
-use crate::{Action, Engine, Event};
+use crate::{Action, Engine, Event, OnRemoved};
 
 /// The least time between two checks for missing nodes.
 const MIN_CHECK: Duration = Duration::from_secs(1);
@@ -18,16 +18,18 @@ const MIN_CHECK: Duration = Duration::from_secs(1);
 const REMEMBERED: usize = 1024;
 
 impl Engine {
-    /// Handles all nodes that are missing from this topology, our own included.
+    /// Handles all nodes that are missing from this topology.
     pub(crate) fn judge(&mut self, id: &TopologyId) {
         if let Some(topology) = self.topologies.get_mut(id) {
             topology.doubt(self.config.removal_guard);
         }
-        self.judge_self(id);
         self.probe_absent(id);
         let held = self.remove_overdue(id);
         self.plan_removal(id, held);
-        self.settle_missing(id);
+        match self.config.on_removed {
+            OnRemoved::Disconnect => self.settle_members(id),
+            _ => self.settle_missing(id),
+        }
     }
 
     /// A sample proves little. A node that has been absent from samples for long enough is probed.
@@ -66,13 +68,12 @@ impl Engine {
             return 0;
         };
 
-        // Once our node has left, it dials no peer, so no peer can be found dead.
-        let believed = topology.left || self.believes(topology);
+        let (believes, cuts_off) = (self.believes(topology), self.cuts_off(topology));
         let overdue = topology.members.iter().filter(|(_, member)| {
             // A doubted list may be an API's short answer, and a sample may omit any node. Neither
             // alone removes a peer (ADR 4).
             let gone = if member.presence.any(Kind::Authoritative) {
-                believed || self.is_dead(member.name())
+                cuts_off || believes && self.is_away(member.name()) || self.is_dead(member.name())
             } else {
                 !self.links.contains_key(member.name()) && member.liveness == Liveness::Dead
             };
@@ -88,7 +89,7 @@ impl Engine {
 
     /// Begins a new step if the last one is over. Returns how many nodes this step can still
     /// remove.
-    pub(crate) fn begin_step(&mut self, id: &TopologyId, wanted: usize) -> usize {
+    fn begin_step(&mut self, id: &TopologyId, wanted: usize) -> usize {
         let now = self.now;
         let end = self.after(self.config.removal_grace);
         let Some(topology) = self.topologies.get_mut(id) else {
@@ -169,28 +170,18 @@ impl Engine {
         let Some(topology) = self.topologies.get_mut(id) else {
             return;
         };
-        let removed = topology.members.remove(listed);
-        let left = topology.left;
-        // A reload must end no link, so a node that only the old sources listed isn't asked to leave.
-        let authoritative =
-            removed.is_some_and(|m| m.presence.any(Kind::Authoritative) && !m.is_inherited);
+        topology.members.remove(listed);
 
         if !self.drop_listing(id, listed, &name) {
             self.settle(&name);
             return;
         }
 
-        let unlisted = Unlisted {
-            said: false,
-            asked: false,
-            asking: false,
-            authoritative: authoritative && !left,
-        };
         if self.links.contains_key(&name) {
-            self.unlist_connected(&name, unlisted);
+            self.unlist_connected(&name);
         } else {
             self.discard(&name);
-            self.remember(name.clone(), unlisted);
+            self.remember(name.clone(), Unlisted::default());
             self.say(Event::Forgotten { peer: name });
         }
     }

@@ -1,7 +1,6 @@
 //! The state of the engine, in plain types.
 
 use alloc::collections::BTreeSet;
-use alloc::string::String;
 use alloc::vec::Vec;
 use core::net::IpAddr;
 use core::time::Duration;
@@ -38,17 +37,12 @@ pub struct Status {
 pub struct TopologyStatus {
     /// Its name.
     pub topology: TopologyId,
-    /// The local node left it because it was no longer listed.
-    pub left: bool,
     /// The local node is listed in it now.
     pub lists_self: bool,
     /// The last labels that its sources gave the local node.
     pub own_labels: Labels,
     /// What is wrong with its answers.
     pub alarm: Option<Alarm>,
-    /// Why the local node stays although it is no longer listed: it could not leave, or a database
-    /// on it needs the others.
-    pub stays: Option<String>,
     /// Nodes listed now, self included.
     pub listed: usize,
     /// Nodes that were listed and are kept for the grace.
@@ -122,7 +116,7 @@ pub enum PeerState {
     Connected,
     /// No longer listed, not connected, and kept for the grace.
     Missing,
-    /// No longer listed, but connected.
+    /// Connected, although no topology holds it.
     UnlistedButConnected,
 }
 
@@ -285,11 +279,9 @@ fn topology(id: &TopologyId, topology: &Topology, now: Instant) -> TopologyStatu
     });
     TopologyStatus {
         topology: id.clone(),
-        left: topology.left,
         lists_self: topology.own.is_listed(),
         own_labels: topology.own_labels.clone(),
         alarm: topology.alarm,
-        stays: topology.stays.as_ref().map(|it| it.why.clone()),
         listed: topology.listed(),
         missing: topology.missing(),
         sources: sources.collect(),

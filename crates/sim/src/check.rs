@@ -5,9 +5,9 @@ use std::time::Duration;
 use trunkline_reconcile::OnRemoved;
 
 use crate::fault::{Cluster, Fault, TimedFault};
-use crate::otp::{Loss, Otp};
+use crate::otp::Otp;
 use crate::scenario::Scenario;
-use crate::source::{Answers, Source};
+use crate::source::Source;
 use crate::world::{Rule, World};
 
 /// The result of a scenario.
@@ -17,8 +17,6 @@ pub struct Outcome {
     pub wrong: Vec<String>,
     /// How often a living node lost another one that it reaches.
     pub losses: usize,
-    /// Those of them that no node caused by leaving because it was unlisted.
-    pub losses_listed: usize,
     /// The losses if no node has an agent, and nothing is dialled again.
     pub losses_alone: usize,
     /// Time from the end of the last fault until the mesh was complete.
@@ -30,7 +28,7 @@ pub struct Outcome {
 impl Outcome {
     /// Whether the agents cost no link that OTP alone would have kept.
     pub const fn is_free(&self) -> bool {
-        self.losses_listed <= self.losses_alone
+        self.losses <= self.losses_alone
     }
 
     /// Compares the scenario with plain dialling, if the agents cost links and lose more than that.
@@ -146,7 +144,6 @@ fn play(scenario: &Scenario, traced: bool) -> Outcome {
 
     let length = world.now().saturating_since(before.time());
     let losses = world.otp().losses()[before.losses().len()..].iter();
-    let losses_listed = losses.clone().filter(|it| !may_leave(scenario, it)).count();
     let losses = losses.count();
     let losses_alone = lost_alone(&before, &scenario.faults, length);
 
@@ -177,7 +174,6 @@ fn play(scenario: &Scenario, traced: bool) -> Outcome {
     Outcome {
         wrong,
         losses,
-        losses_listed,
         losses_alone,
         whole_after,
         history: history.collect(),
@@ -222,15 +218,4 @@ fn lost_alone(nodes: &Otp, faults: &[TimedFault], length: Duration) -> usize {
     let faults: Vec<_> = faults.flat_map(TimedFault::parts).collect();
     let each = faults.chunks(1).map(cost).sum();
     cost(&faults).max(each)
-}
-
-/// A node that is the only one missing from its source leaves the others.
-fn may_leave(scenario: &Scenario, loss: &Loss) -> bool {
-    scenario.faults.iter().any(|timed| match &timed.fault {
-        Fault::Source(Answers::Without(missing)) => {
-            let few = missing.len() <= 1.max(scenario.otp.nodes / 10) && scenario.otp.nodes > 2;
-            few && (missing.contains(&loss.node) || missing.contains(&loss.peer))
-        }
-        _ => false,
-    })
 }

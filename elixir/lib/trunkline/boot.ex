@@ -1,6 +1,7 @@
 defmodule Trunkline.Boot do
   @moduledoc false
-  # The wait of a boot: for the agent's start, for the first round, and beside Mnesia for as long as the standing says.
+  # The wait of a boot: for the agent's start, for the first round, and before a singleton or Mnesia for as long as the
+  # standing says.
 
   require Trunkline.Log, as: Log
 
@@ -9,14 +10,14 @@ defmodule Trunkline.Boot do
   # In milliseconds, for the agent to accept or refuse its configuration. A secret in a pipe may take 5 s.
   @start_limit 10_000
 
-  # In milliseconds: how long silent hosts delay a Mnesia that would make a new database.
-  @doubt_limit 15_000
-
   # In milliseconds: after this time with its links, a held boot goes on without the agent's word.
   @link_limit 3000
 
   # In milliseconds. OTP sends no message when a stop begins.
   @stop_check 100
+
+  # In milliseconds, between two looks for a link.
+  @link_check 10
 
   @doc "Returns when the application may start, or stops. An error is a mistake that ends the boot."
   @spec await(Launch.t() | nil | {:error, String.t()}) :: :ok | {:error, String.t()}
@@ -37,6 +38,61 @@ defmodule Trunkline.Boot do
     end
   end
 
+  @doc "Whether a peer's agent has asked for the child. crates/cluster/src/joining/boot.rs leaves that word."
+  @spec asked?() :: boolean()
+  def asked?, do: :persistent_term.get(:trunkline_asked, false)
+
+  @doc "Waits within `await` for the dial of that peer, and for its names. It needs no agent."
+  @spec await_asker() :: :ok
+  def await_asker do
+    limit = Launch.await_limit()
+
+    if limit > 0 and asked?() and match?({:starting, _}, :init.get_status()) do
+      # `:global` blocks for a minute beside a dead member, so the process may outlive this wait.
+      until = now() + limit
+      {_, monitor} = spawn_monitor(fn -> if linked_by?(until), do: Global.sync() end)
+      receive do: ({:DOWN, ^monitor, _, _, _} -> :ok), after: (limit -> Process.demonitor(monitor, [:flush]))
+    end
+
+    :ok
+  end
+
+  defp linked_by?(until) do
+    cond do
+      Node.list() != [] -> true
+      stopping?() or now() >= until -> false
+      true -> Process.sleep(@link_check) && linked_by?(until)
+    end
+  end
+
+  @doc "Holds a singleton's start while the node doubts that it is alone, because the next child may call it."
+  @spec await_doubt(term()) :: :ok | :stopping
+  def await_doubt(id) do
+    standing = Standing.get()
+
+    if doubts?(standing) do
+      Log.info(
+        "trunkline: the boot waits up to #{standing.doubt_limit} ms for a peer, which may run a singleton already: " <>
+          "#{standing.boot.cause || "the first round of connects has not ended"} · #{inspect(id)}"
+      )
+
+      standing |> Stream.iterate(&Standing.next(&1, @stop_check)) |> Enum.find(&(stopping?() or not doubts?(&1)))
+      if stopping?(), do: :stopping, else: with(_ <- await_round(Launch.await_limit()), do: :ok)
+    else
+      :ok
+    end
+  end
+
+  @doc "As `Trunkline.await/1`. A node that is still alone after its doubt waits no more, even if its agent or source hangs."
+  @spec await_round(timeout()) :: :ok | {:error, :no_agent | :timeout}
+  def await_round(limit) do
+    standing = Standing.get()
+    if standing.doubt_limit > 0 and not standing.held? and Node.list() == [], do: :ok, else: Trunkline.await(limit)
+  end
+
+  defp doubts?(standing),
+    do: standing.held? and step(standing) != :goes and Node.list() == [] and Launch.await_limit() > 0
+
   # A deploy must not replace a cluster by lone nodes. A later start keeps the node running.
   defp refuse(mistake) do
     if Launch.booted?() do
@@ -53,8 +109,9 @@ defmodule Trunkline.Boot do
 
     cond do
       step(standing) in [:held, :doubts] and not Launch.booted?() -> hold(boot, standing)
-      result == {:error, :timeout} -> warn_of_limit(boot, standing, boot.limit)
-      true -> warn_of_loss(standing)
+      result != {:error, :timeout} -> warn_of_loss(standing)
+      doubts?(standing) -> warn_of_limit(boot, standing, boot.limit, "the boot goes on unless a singleton holds it")
+      true -> warn_of_limit(boot, standing, boot.limit)
     end
   end
 
@@ -62,10 +119,10 @@ defmodule Trunkline.Boot do
   defp hold(boot, standing) do
     boot = note(boot, standing)
     boot = %{boot | linked: if(joined?(boot.members, step(standing)), do: boot.linked || now())}
-    doubt_limit = max(boot.limit, @doubt_limit)
+    doubt_limit = max(boot.limit, standing.doubt_limit)
 
     cond do
-      match?({:stopping, _}, :init.get_status()) -> :ok
+      stopping?() -> :ok
       step(standing) == :goes -> release(standing)
       boot.linked && now() >= boot.linked + @link_limit -> release_unless_stopping(boot, standing)
       boot.members == [] and now() >= boot.began + doubt_limit -> warn_of_limit(boot, standing, doubt_limit)
@@ -74,9 +131,11 @@ defmodule Trunkline.Boot do
   end
 
   # The links decide where the agent hangs or is gone.
-  defp joined?([], _step), do: false
+  defp joined?([], _step), do: Node.list() != []
   defp joined?(members, :held), do: members -- links() == []
   defp joined?(members, _step), do: members -- links() != members
+
+  defp release_unless_stopping(%{members: []} = boot, standing), do: warn_of_limit(boot, standing, now() - boot.began)
 
   defp release_unless_stopping(boot, standing) do
     members = Enum.filter(Node.list(), &(Atom.to_string(&1) in boot.members))
@@ -108,7 +167,7 @@ defmodule Trunkline.Boot do
   end
 
   defp log(:doubts),
-    do: Log.info("trunkline: the boot waits for an answer of a listed host, because Mnesia has no schema on disc")
+    do: Log.info("trunkline: the boot waits for a peer, because Mnesia has no schema on disc")
 
   defp log({:held, nil, _fix}),
     do: Log.info("trunkline: the boot waits until this node has joined the peers that share Mnesia")
@@ -120,12 +179,10 @@ defmodule Trunkline.Boot do
     )
   end
 
-  defp warn_of_limit(boot, standing, limit) do
+  defp warn_of_limit(boot, standing, limit, then \\ "the application starts anyway") do
     {what, advice} = SlowBoot.explain(Trunkline.Agent.call(:round, 0), standing, limit, boot.binary)
 
-    Log.warning(
-      "trunkline: #{what} after #{limit} ms, the application starts anyway · config :trunkline, await: · #{advice}"
-    )
+    Log.warning("trunkline: #{what} after #{limit} ms, #{then} · config :trunkline, await: · #{advice}")
   end
 
   defp warn_of_loss(%{boot: %{step: :goes, cause: cause, fix: fix}}) when is_binary(cause),
@@ -142,6 +199,7 @@ defmodule Trunkline.Boot do
     )
   end
 
+  defp stopping?, do: match?({:stopping, _}, :init.get_status())
   defp step(standing), do: standing.boot[:step]
   defp links, do: Enum.map(Node.list(), &Atom.to_string/1)
   defp now, do: System.monotonic_time(:millisecond)

@@ -5,21 +5,27 @@ defmodule Trunkline.Standing do
 
   use GenServer
 
-  # In milliseconds: the longest hold of the agent's, and the time that it has to notice the end of the last link.
-  @longest_hold 15_000
+  # In milliseconds: the time that the agent has to notice the end of the last link.
   @notice_limit 1_000
 
   @typedoc """
-  `boot` is `nil` without an agent. While `held?`, no singleton starts. `taken` has the names of a better mesh, each with
-  whether its child runs.
+  `boot` is `nil` without an agent. While `held?`, no singleton starts, for at most `doubt_limit` milliseconds. While `left?`, none
+  runs. `taken` has the names of a better mesh, each with whether its child runs.
   """
-  @type t :: %{boot: map() | nil, round_trip: map() | nil, held?: boolean(), taken: %{optional(term()) => boolean()}}
+  @type t :: %{
+          boot: map() | nil,
+          round_trip: map() | nil,
+          doubt_limit: non_neg_integer(),
+          held?: boolean(),
+          left?: boolean(),
+          taken: %{optional(term()) => boolean()}
+        }
 
-  @none %{boot: nil, round_trip: nil, held?: false, taken: %{}}
+  @none %{boot: nil, round_trip: nil, doubt_limit: 0, held?: false, left?: false, taken: %{}}
 
   # `said` is the agent's last message. `until` has the end of each hold and of the lease of `taken`.
-  # `waiting` has the standing that each caller knows.
-  defstruct [:said, :timer, taken: [], until: %{}, waiting: %{}]
+  # `names` is `taken` as it was decoded when the node had `atoms` atoms. The callers in `waiting` know `standing`.
+  defstruct [:said, :timer, :atoms, taken: [], names: %{}, until: %{}, waiting: %{}, standing: @none]
 
   @spec start_link(term()) :: GenServer.on_start()
   def start_link(_), do: GenServer.start_link(__MODULE__, nil, name: __MODULE__)
@@ -57,18 +63,24 @@ defmodule Trunkline.Standing do
   @impl true
   def handle_call(:get, _from, state) do
     state = step(state)
-    {:reply, standing(state), state}
+    {:reply, state.standing, state}
   end
 
   def handle_call({:next, known, timeout}, {caller, _} = from, state) do
-    monitor = Process.monitor(caller)
-    if timeout != :infinity, do: Process.send_after(self(), {:expired, monitor}, timeout)
-    {:noreply, step(put_in(state.waiting[monitor], {from, known}))}
+    case step(state) do
+      %{standing: ^known} = state ->
+        monitor = Process.monitor(caller)
+        if timeout != :infinity, do: Process.send_after(self(), {:expired, monitor}, timeout)
+        {:noreply, put_in(state.waiting[monitor], from)}
+
+      state ->
+        {:reply, state.standing, state}
+    end
   end
 
   @impl true
   def handle_cast({:put, said}, state), do: {:noreply, step(note_taken(%{state | said: said}, said))}
-  def handle_cast(:clear, state), do: {:noreply, step(%__MODULE__{waiting: state.waiting})}
+  def handle_cast(:clear, state), do: {:noreply, step(%__MODULE__{waiting: state.waiting, standing: state.standing})}
 
   @impl true
   def handle_info({:timeout, timer, :step}, %{timer: timer} = state), do: {:noreply, step(%{state | timer: nil})}
@@ -78,12 +90,17 @@ defmodule Trunkline.Standing do
 
   # An agent that has just restarted has read no mesh yet.
   defp note_taken(state, %{lease: nil, has_round_ended: false}), do: state
-  defp note_taken(state, %{lease: nil}), do: %{state | taken: [], until: Map.delete(state.until, :taken)}
+  defp note_taken(state, %{lease: nil}), do: %{state | taken: [], atoms: nil, until: Map.delete(state.until, :taken)}
 
   defp note_taken(state, %{lease: {_read_at, lasts}, taken: taken}),
-    do: %{state | taken: taken, until: Map.put(state.until, :taken, now() + lasts)}
+    do: %{state | taken: taken, atoms: nil, until: Map.put(state.until, :taken, now() + lasts)}
 
-  # A name with an unknown atom is that of no singleton here. Its module may be loaded later, so each reading decodes it.
+  # A name with an unknown atom is that of no singleton here. Its module may be loaded later, which adds atoms.
+  defp decode_names(%{atoms: atoms} = state, atoms), do: state
+
+  defp decode_names(state, atoms),
+    do: %{state | atoms: atoms, names: state.taken |> Enum.flat_map(&decode/1) |> Map.new()}
+
   defp decode({binary, runs?}) do
     [{:erlang.binary_to_term(binary, [:safe]), runs?}]
   rescue
@@ -95,12 +112,15 @@ defmodule Trunkline.Standing do
   defp step(%{said: said} = state) do
     until =
       state.until
-      |> note_hold(:agent, said != nil and said.holds_claims, @longest_hold)
+      |> note_hold(:agent, said != nil and said.holds_claims, said[:doubt_limit])
       |> note_hold(:cut, said != nil and said.holds_claims_when_cut and Node.list() == [], @notice_limit)
 
-    state = schedule(%{state | until: until})
-    standing = standing(state)
-    reply(state, for({monitor, {_from, known}} <- state.waiting, known != standing, do: monitor))
+    state = %{state | until: until} |> schedule() |> decode_names(:erlang.system_info(:atom_count))
+
+    case standing(state) do
+      same when same == state.standing -> state
+      new -> reply(%{state | standing: new}, Map.keys(state.waiting))
+    end
   end
 
   defp note_hold(until, hold, true, limit), do: Map.put_new(until, hold, now() + limit)
@@ -116,16 +136,23 @@ defmodule Trunkline.Standing do
 
   defp standing(%{said: said} = state) do
     lasts? = &(is_map_key(state.until, &1) and state.until[&1] >= now())
-    taken = if lasts?.(:taken), do: state.taken |> Enum.flat_map(&decode/1) |> Map.new(), else: %{}
-    %{boot: said.boot, round_trip: said.round_trip, held?: lasts?.(:agent) or lasts?.(:cut), taken: taken}
+
+    %{
+      boot: said.boot,
+      round_trip: said.round_trip,
+      doubt_limit: said.doubt_limit,
+      held?: lasts?.(:agent) or lasts?.(:cut),
+      left?: said.has_left,
+      taken: if(lasts?.(:taken), do: state.names, else: %{})
+    }
   end
 
   defp reply(state, monitors) do
     {answered, waiting} = Map.split(state.waiting, monitors)
 
-    for {monitor, {from, _known}} <- answered do
+    for {monitor, from} <- answered do
       Process.demonitor(monitor, [:flush])
-      GenServer.reply(from, standing(state))
+      GenServer.reply(from, state.standing)
     end
 
     %{state | waiting: waiting}

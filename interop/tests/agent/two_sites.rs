@@ -76,7 +76,6 @@ fn each_forgets_only_its_own(connect_all: bool) {
         assert_eq!(sites.count(n, NOT_OURS, ""), 0, "{}", sites.report());
         assert_eq!(sites.count(n, "unlisted", ""), 0, "{}", sites.report());
         assert_eq!(sites.count(n, "is not listed here", ""), 1);
-        assert_eq!(sites.count(n, "our own node is no longer listed", ""), 0);
     }
     assert_eq!(sites.api.violations(), [""; 0]);
 }
@@ -147,14 +146,12 @@ fn listed_by_both(sites: &mut Sites) {
     for n in others {
         sites.no_longer(n, BOTH, "far", 1);
     }
-    let left =
-        "our own node is no longer listed, its links stay, another topology needs them · far";
-    sites.says(BOTH, left, 1);
+    sites.says(BOTH, &format!("WARN {NOT_OURS} · far"), 1);
     sites.torn_and_joined(&[1, 4]);
     sites.api.put(sites.droplet(BOTH));
-    sites.says(BOTH, "our own node is listed again · far", 1);
+    sites.says(BOTH, "the answers look right again · far", 1);
     for n in others {
-        sites.says(n, &format!("new: {} · far", name(BOTH)), 1);
+        sites.says(n, &format!("again: {} · far", name(BOTH)), 1);
     }
     sites.until_whole(&ALL);
 

@@ -91,7 +91,7 @@ fn restart_beside_a_dead_host_leaves_one_singleton_with_await_above_dead_after()
     mesh.until_whole(Duration::from_secs(90))
         .context("the drop")?;
     assert_eq!(mesh.singletons().len(), 1, "{:?}", mesh.events());
-    assert!(!mesh.log().contains("starts anyway"), "{}", mesh.report());
+    assert!(!mesh.log().contains(" ms, the "), "{}", mesh.report());
     Ok(())
 }
 
@@ -108,7 +108,7 @@ fn boot_that_outlasts_its_wait_names_the_slow_line() -> Result<()> {
     let warning = wait::until("the warning", Duration::from_secs(120), || {
         let log = mesh.log_of(2);
         log.lines()
-            .find(|it| it.contains("starts anyway"))
+            .find(|it| it.contains(" ms, the "))
             .map(str::to_owned)
     });
     assert!(

@@ -70,7 +70,7 @@ fn hundred_boots_of_listed_nodes_leave_no_duplicate() -> Result<()> {
     });
     let logs = Result::<Vec<_>>::from_iter(fleets)?.concat();
     let count = |text| logs.iter().filter(|log| log.contains(text)).count();
-    let (restored, late) = (count("restored"), count("starts anyway"));
+    let (restored, late) = (count("restored"), count(" ms, the "));
     println!("names were restored in {restored} boots, and the wait ran out in {late}");
     Ok(())
 }

@@ -81,15 +81,9 @@ fn until_missed(fleet: &Fleet) {
     fleet.says(STILL, &format!("no longer: {}", fleet.member(4).node));
 }
 
-/// How often each agent logged that it dropped a peer, left, or lost its node.
+/// How often each agent logged that it dropped a peer or lost its node.
 fn decided(fleet: &Fleet) -> Vec<(u8, &'static str, usize)> {
-    const LINES: [&str; 5] = [
-        "forgotten",
-        "unlisted",
-        "our own node is no longer listed",
-        "missing at once",
-        "not attached",
-    ];
+    const LINES: [&str; 4] = ["forgotten", "unlisted", "missing at once", "not attached"];
     let times = |n: u8| LINES.map(|line| (n, line, fleet.times(n, line)));
     (1..=5).flat_map(times).collect()
 }

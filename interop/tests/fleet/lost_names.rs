@@ -125,7 +125,7 @@ fn five_nodes_that_boot_beside_3000_names_find_them_or_warn() -> Result<()> {
             PATIENCE,
             || {
                 let found = mesh.eval(n, "persistent_term:get(found)").ok()?;
-                let has_warned = mesh.log_of(n).contains("the application starts anyway");
+                let has_warned = mesh.log_of(n).contains(" ms, the ");
                 (found == "3001" || has_warned).then(|| println!("host {n}: {found} names"))
             },
         );
@@ -147,7 +147,7 @@ fn child_returns_and_warns_while_the_name_server_is_busy() -> Result<()> {
             .find(|it| it.on == NEW && it.kind == Kind::Booted)
     });
     wait::until("the warning", PATIENCE, || {
-        mesh.log_of(NEW).find("the application starts anyway")
+        mesh.log_of(NEW).find(" ms, the ")
     });
     Ok(())
 }

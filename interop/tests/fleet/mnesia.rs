@@ -174,7 +174,7 @@ fn held_boot_goes_on_when_the_members_have_left_the_list() -> Result<()> {
 
 #[test]
 #[ignore = "the long tier: cargo xtask test --all repeats"]
-fn frozen_agent_holds_no_boot_that_has_only_loaded_mnesia() -> Result<()> {
+fn frozen_agent_holds_no_boot_for_good_that_has_only_loaded_mnesia() -> Result<()> {
     let mut fleet = fleet(2, &[Idle])?;
     // The first round can't end before the agent is frozen.
     fleet.host(2).firewall(&["udp sport 53 drop"])?;
@@ -185,7 +185,7 @@ fn frozen_agent_holds_no_boot_that_has_only_loaded_mnesia() -> Result<()> {
 
     println!("{}", fleet.until_booted(2));
     fleet.until_logged(2, "the application starts anyway");
-    assert_eq!(fleet.line(2, "the boot waits"), None);
+    assert_eq!(fleet.line(2, "must not start apart"), None);
 
     fleet.signal_agent(2, Signal::CONT)?;
     fleet.until_whole();

@@ -75,7 +75,8 @@ fn starts_no_copy_while_network_is_late(variables: &[(&'static str, &'static str
     let starts = [1, 2].map(|n| fleet.log(n).matches("singleton: runs").count());
     assert_eq!(starts, [1, 0]);
 
-    let warning = "no listed peer has answered after 5000 ms, the application starts anyway";
+    let warning =
+        "no listed peer has answered after 5000 ms, the boot goes on unless a singleton holds it";
     fleet.until_logged(3, warning);
     Ok(())
 }
@@ -84,7 +85,7 @@ fn starts_no_copy_while_network_is_late(variables: &[(&'static str, &'static str
 fn until_wait_has_run_out(mesh: &Mesh, hosts: RangeInclusive<u8>) {
     wait::until("the boot's warning", PATIENCE, || {
         let logs = String::from_iter(hosts.clone().map(|n| mesh.log_of(n)));
-        wait::seen(logs).find("starts anyway")
+        wait::seen(logs).find(" ms, the ")
     });
 }
 

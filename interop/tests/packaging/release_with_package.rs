@@ -43,7 +43,7 @@ fn application_starts_when_the_running_peers_are_connected() -> Result<()> {
     }
     let said = c.trunkline(&["wait", "--first-round"])?;
     assert_eq!(said.trim(), "app@10.20.0.3: 2 peers connected");
-    let status = "{:ok, s} = Trunkline.status(); IO.inspect({s.links, s.first_round_ended, Trunkline.await(0)})";
+    let status = "{:ok, s} = Trunkline.status(); %{standing: \"joined\", health: %{alarms: []}} = s; IO.inspect({s.links, s.first_round_ended, Trunkline.await(0)})";
     let said = run(c.script().args(["rpc", status]))?;
     assert_eq!(
         said.trim(),

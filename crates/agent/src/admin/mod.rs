@@ -122,20 +122,14 @@ fn show_planned(status: &mut AgentStatus, health: &Health) {
 /// seconds.
 const MAX_ABSENT: usize = 20;
 
-/// A node is ready when its cluster is large enough, unless an operator took it out. The number of
-/// nodes is 0 when this node has left every topology.
+/// A node is ready when its cluster is large enough, unless an operator took it out.
 fn readiness(status: &AgentStatus, wanted: usize) -> (StatusCode, String) {
     if let Some(membership) = &status.node.membership {
         let text = format!("{membership}, until trunkline join\n");
         return (StatusCode::SERVICE_UNAVAILABLE, text);
     }
 
-    let of_state = |state: &'static str| {
-        let topologies = status.topologies.iter();
-        topologies.filter(move |topology| topology.state == state)
-    };
-    let has_left = of_state("left").next().is_some() && of_state("active").next().is_none();
-    let nodes = if has_left { 0 } else { status.cluster_size() };
+    let nodes = status.cluster_size();
     let code = if nodes >= wanted {
         StatusCode::OK
     } else {
@@ -146,12 +140,6 @@ fn readiness(status: &AgentStatus, wanted: usize) -> (StatusCode, String) {
         true => format!("{nodes} nodes, at least {wanted} required\n"),
         false => format!("{nodes} of {wanted} nodes\n"),
     };
-    for topology in of_state("left") {
-        let name = &topology.name;
-        text.push_str(&format!(
-            "{name} no longer lists our own node, which has left\n"
-        ));
-    }
     for pair @ [one, other] in &status.broken_paths {
         text.push_str(&match status.cause_of(pair) {
             Some(why) => format!("{one} and {other} can't connect ({})\n", why.code),
@@ -215,34 +203,6 @@ mod tests {
         assert_eq!(said(32_000, "node_silent", true), text(503, "32 s"));
         assert_eq!(said(32_000, "address_gone", true), text(503, "32 s"));
         assert_eq!(said(3000, "link_stalled", true), text(200, "3 s"));
-    }
-
-    #[test]
-    fn node_that_has_left_its_only_topology_is_not_ready() {
-        let said = |states: &[&str]| {
-            let topologies = states.iter().map(|state| {
-                serde_json::json!({
-                    "name": state, "strategy": "dns", "state": state, "listed": 1,
-                    "lists_self": false, "stays": false, "sources": [], "peers": [],
-                })
-            });
-            let status = serde_json::from_value(serde_json::json!({
-                "version": "1", "pid": 1, "uptime_ms": 1, "unlisted": [], "links": [], "broken_paths": [],
-                "node": { "name": "a@h", "attached": true, "cookie_source": "", "epmd_port": 4369 },
-                "topologies": topologies.collect::<Vec<_>>(),
-            }));
-            readiness(&status.unwrap(), 1)
-        };
-        let left = "left no longer lists our own node, which has left\n";
-        assert_eq!(
-            said(&["left", "off"]),
-            (
-                StatusCode::SERVICE_UNAVAILABLE,
-                format!("0 of 1 nodes\n{left}")
-            )
-        );
-        let elsewhere = (StatusCode::OK, format!("1 of 1 nodes\n{left}"));
-        assert_eq!(said(&["left", "active"]), elsewhere);
     }
 
     #[test]

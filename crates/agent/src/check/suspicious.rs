@@ -92,7 +92,7 @@ fn engine(engine: &Table, found: &mut Vec<OptionError>) {
             "on_removed",
             "on_removed = \"disconnect\" cuts living nodes off, and with prevent_overlapping_partitions \
              others lose their links for a moment",
-            "leave it out: a node that is not listed any more leaves by itself",
+            "leave it out, and take a node out with trunkline leave",
         );
     }
     let share = engine.get("removal_guard");

@@ -147,7 +147,6 @@ fn of_engine(event: &Event, advice: Option<&Advice>) -> Fact {
         Event::RealName { listed, .. } => Fact::Renamed { peer: name(listed) },
         Event::Forgotten { peer } => Fact::Forgotten { peer: name(peer) },
         Event::UnlistedButConnected { peer } => Fact::StillConnected { peer: name(peer) },
-        Event::AskedToLeave { peer } => Fact::AskedToLeave { peer: name(peer) },
         Event::Disconnecting { peer } => Fact::Disconnected { peer: name(peer) },
         Event::Unhealthy { topology, peer, .. } => Fact::Unhealthy { peer: name(peer), topology: text(topology) },
         Event::Healthy { topology, peer } => Fact::Healthy { peer: name(peer), topology: text(topology) },
@@ -167,14 +166,11 @@ fn of_engine(event: &Event, advice: Option<&Advice>) -> Fact {
         Event::AlarmOver { topology } => Fact::RightAgain { topology: text(topology) },
         Event::Guarded { topology, .. } => Fact::Missing { topology: text(topology) },
 
-        Event::Left { topology, .. } => Fact::Left { topology: text(topology) },
-        Event::LeaveFailed { topology, .. } => Fact::LeaveFailed { topology: text(topology) },
-        Event::Returned { topology } => Fact::Returned { topology: text(topology) },
         Event::Membership { membership: Membership::Joined, .. } => Fact::MemberAgain,
         Event::Membership { .. } => Fact::TakenOut,
         Event::ConnectedAfterLeave { peer } => Fact::Relinked { peer: name(peer) },
 
-        Event::Connected { .. } | Event::Lost { .. } | Event::Foreign { .. } | Event::NobodyLeaves | Event::Frozen { .. } => Fact::Other,
+        Event::Connected { .. } | Event::Lost { .. } | Event::Foreign { .. } | Event::Frozen { .. } => Fact::Other,
     }
 }
 

@@ -25,10 +25,7 @@ impl Kind {
             ClusterEvent::Engine(Event::Connected { .. }) => Some(Self::Join),
             ClusterEvent::Engine(Event::Lost { .. }) => Some(Self::Loss),
             ClusterEvent::Engine(
-                Event::SourceRecovered { .. }
-                | Event::AlarmOver { .. }
-                | Event::Healthy { .. }
-                | Event::Returned { .. },
+                Event::SourceRecovered { .. } | Event::AlarmOver { .. } | Event::Healthy { .. },
             ) => Some(Self::Recovery),
             ClusterEvent::Alert { alert, .. } if alert.is_over() => Some(Self::Recovery),
             ClusterEvent::Attached { .. } | ClusterEvent::AlarmEnded { .. } => Some(Self::Recovery),

@@ -14,7 +14,7 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::UnixStream;
 use tokio::time::timeout;
 use trunkline_proto::{Cookie, NodeName};
-use trunkline_reconcile::standing::Schema;
+use trunkline_reconcile::standing::{Place, Schema};
 use zeroize::Zeroizing;
 
 pub(crate) use self::claim::Claim;
@@ -41,8 +41,8 @@ pub struct LocalAgent {
     pub status: AgentStatus,
     /// Whether its first round of connects had ended when it sent the status.
     pub first_round_ended: bool,
-    /// The name of its node's place.
-    pub standing: String,
+    /// Where its node stands.
+    pub standing: Place,
     /// The key `health` of its status.
     pub health: Health,
     /// The page's default port, if other nodes on this host may be pinned to it.

@@ -42,7 +42,7 @@ impl BootStatus {
         let mut members = Vec::new();
         let (step, why) = match standing.boot(schema) {
             Boot::Waits => (BootStep::Waits, awaited(standing.place)),
-            Boot::Doubts => (BootStep::Doubts, awaited(Place::BesideSilence)),
+            Boot::Doubts => (BootStep::Doubts, awaited(standing.place)),
             Boot::Held(wait) => {
                 members.extend(wait.members.iter().map(NodeName::to_string));
                 let away = wait.are_away.then(|| {

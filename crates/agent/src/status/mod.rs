@@ -18,7 +18,7 @@ use trunkline_reconcile as engine;
 use trunkline_reconcile::advice::{Advice, OPEN_PORT};
 use trunkline_reconcile::evidence::{Kind, SourceId};
 use trunkline_reconcile::healing::Path;
-use trunkline_reconcile::{Alarm, PeerState, bridge, other_image};
+use trunkline_reconcile::{PeerState, bridge, other_image};
 
 use self::health::Health;
 
@@ -84,18 +84,33 @@ impl AgentStatus {
     }
 }
 
-/// The JSON of the status. Elixir's `status` has only the keys of [`AgentStatus`].
-#[derive(Serialize, Deserialize)]
-pub(crate) struct FullStatus {
+/// The JSON of the status, and what Elixir's `status/0` returns.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct FullStatus {
+    /// Most of its keys.
     #[serde(flatten)]
-    pub(crate) status: AgentStatus,
+    pub status: AgentStatus,
     pub(crate) first_round_ended: bool,
-    /// The name of the node's place.
-    pub(crate) standing: String,
+    #[serde(with = "place")]
+    pub(crate) standing: trunkline_reconcile::standing::Place,
     pub(crate) health: Health,
     /// The page's default port, if other nodes on this host may be pinned to it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) contested_port: Option<u16>,
+}
+
+/// A place by its name. One that a later release has added reads as `joining`, which claims nothing.
+mod place {
+    use serde::{Deserialize as _, Deserializer, Serializer};
+    use trunkline_reconcile::standing::Place;
+
+    pub(super) fn serialize<S: Serializer>(place: &Place, to: S) -> Result<S::Ok, S::Error> {
+        to.serialize_str(place.as_str())
+    }
+
+    pub(super) fn deserialize<'a, D: Deserializer<'a>>(from: D) -> Result<Place, D::Error> {
+        Ok(Place::parse(&String::deserialize(from)?).unwrap_or_default())
+    }
 }
 
 /// The node that the agent serves.
@@ -129,8 +144,8 @@ pub struct TopologyStatus {
     pub name: String,
     /// The strategy's name.
     pub strategy: String,
-    /// `active`; `left` when this node has left because it is no longer listed; `off` when the
-    /// configuration switches the topology off.
+    /// `active`, or `off` when the configuration switches the topology off. An agent of 871d77f8 also
+    /// says `left`.
     pub state: String,
     /// Why it is off, when it is.
     pub off: Option<String>,
@@ -138,7 +153,7 @@ pub struct TopologyStatus {
     pub alarm: Option<String>,
     /// What to do about the alarm.
     pub cure: Option<String>,
-    /// Whether this node stays although the topology no longer lists it. The alarm has the reason.
+    /// Only an agent of 871d77f8 sets it, if its node can't leave. Its commands demand the key.
     pub stays: bool,
     /// How many nodes it lists, including this one.
     pub listed: usize,
@@ -345,23 +360,15 @@ impl TopologyStatus {
             SourceStatus::new(source, usage.unwrap_or_default())
         });
         let listed = |peer: &&engine::PeerStatus| peer.topologies.contains(&topology.topology);
-        let state = if topology.left { "left" } else { "active" };
-        let cure = match (&topology.stays, topology.alarm) {
-            (Some(_), _) => Some(STAYS_CURE),
-            (None, alarm) => alarm.map(Alarm::cure),
-        };
 
         Self {
             name: topology.topology.to_string(),
             strategy: strategy.to_owned(),
-            state: state.to_owned(),
+            state: "active".to_owned(),
             off: None,
-            alarm: topology
-                .stays
-                .clone()
-                .or_else(|| Some(topology.alarm?.to_string())),
-            cure: cure.map(str::to_owned),
-            stays: topology.stays.is_some(),
+            alarm: topology.alarm.map(|alarm| alarm.to_string()),
+            cure: topology.alarm.map(|alarm| alarm.cure().to_owned()),
+            stays: false,
             listed: topology.listed,
             lists_self: topology.lists_self,
             own_labels: topology.own_labels.clone(),
@@ -370,10 +377,6 @@ impl TopologyStatus {
         }
     }
 }
-
-/// The log has the same text.
-const STAYS_CURE: &str =
-    "list it again, or remove it from its database's cluster; it leaves as soon as it can";
 
 pub(crate) fn pair(path: &Path) -> [String; 2] {
     let (one, other) = path.ends();

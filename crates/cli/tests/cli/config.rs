@@ -270,7 +270,7 @@ fn suspicious_settings_are_warned_of() {
     stdout:   topology web (digitalocean): web/droplets, nodes as the platform names them
     stdout:   because trunkline.toml says so
     stderr: trunkline: warning: connect_timeout = 5 is 5 milliseconds · trunkline.toml:4 [engine] · did you mean "5s"?
-    stderr: trunkline: warning: on_removed = "disconnect" cuts living nodes off, and with prevent_overlapping_partitions others lose their links for a moment · trunkline.toml:5 [engine] · leave it out: a node that is not listed any more leaves by itself
+    stderr: trunkline: warning: on_removed = "disconnect" cuts living nodes off, and with prevent_overlapping_partitions others lose their links for a moment · trunkline.toml:5 [engine] · leave it out, and take a node out with trunkline leave
     stderr: trunkline: warning: removal_guard = 1.0 lets a topology forget all its nodes in one step · trunkline.toml:6 [engine] · use 0.5, the default
     stderr: trunkline: warning: every Droplet of the account is taken for a node · trunkline.toml:7 [topologies.web] · set tag_name, name, region or vpc_uuid
     stderr: trunkline: warning: timeout = 2 is 2 milliseconds · trunkline.toml:10 [topologies.web.health_check] · did you mean "2s"?

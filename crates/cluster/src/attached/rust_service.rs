@@ -14,9 +14,6 @@ use crate::beam::calls::Beam;
 use crate::beam::membership::check_peer;
 use crate::joining::Seen;
 
-pub(super) const CANNOT_LEAVE: &str =
-    "an agent can't disconnect a Rust node; after join, the service leaves by itself";
-
 /// Succeeds when the node is linked to the peer. Otherwise the result is the probe's reason.
 pub(super) async fn await_dial(session: &Session, dial: Dial) -> Attempt {
     let target = to_target(dial, &session.probing);

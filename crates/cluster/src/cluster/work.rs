@@ -1,6 +1,6 @@
 //! Runs the engine's actions: one future for each.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeSet, HashMap};
 use std::net::IpAddr;
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
@@ -28,8 +28,6 @@ pub(crate) struct Work {
     gates: HashMap<NodeName, Arc<Mutex<()>>>,
     /// A running attempt ends when its sender is dropped.
     attempts: HashMap<NodeName, oneshot::Sender<()>>,
-    /// A running leave ends in the same way.
-    leaves: HashMap<TopologyId, oneshot::Sender<()>>,
 }
 
 /// The result of an action, for the engine.
@@ -38,8 +36,6 @@ pub(crate) enum Done {
     Connect(NodeName, Attempt),
     Check(TopologyId, NodeName, Result<(), String>),
     Look(NodeName, Result<Creation, Reason>),
-    Leave(TopologyId, Result<(), String>),
-    Agents(NodeName, BTreeMap<NodeName, bool>),
     /// Whether the host was silent.
     Test(Test, bool),
     /// The list of links, and the attachment in which it was requested.
@@ -71,7 +67,6 @@ impl Work {
             resolver,
             gates: HashMap::new(),
             attempts: HashMap::new(),
-            leaves: HashMap::new(),
         }
     }
 
@@ -81,11 +76,6 @@ impl Work {
             Some(check) => self.checks.insert(topology, Arc::new(check)),
             None => self.checks.remove(&topology),
         };
-    }
-
-    /// Ends each leave that is no longer wanted, because it would cut the node's new links.
-    pub(crate) fn retain_leaves(&mut self, is_wanted: impl Fn(&TopologyId) -> bool) {
-        self.leaves.retain(|topology, _| is_wanted(topology));
     }
 
     /// The action as a future. It always returns a value, even after a panic, because the engine
@@ -136,32 +126,6 @@ impl Work {
             Action::Check { topology, target } => self.check(topology, target),
             // The driver handles it at once.
             Action::GiveUp { .. } => async { Done::Nothing }.boxed(),
-            Action::Leave { topology } => {
-                let lost = Done::Leave(topology.clone(), Err("the task was aborted".into()));
-                let (wanted, revoked) = oneshot::channel();
-                self.leaves.insert(topology.clone(), wanted);
-
-                let work = async move {
-                    let left = tokio::select! {
-                        biased;
-                        _ = revoked => return Done::Nothing,
-                        left = member.leave() => left,
-                    };
-                    Done::Leave(topology, left.map_err(|why| why.to_string()))
-                };
-                caught(work, lost)
-            }
-            Action::FindAgents { leaver, among } => caught(
-                async move { Done::Agents(leaver, member.find_agents(among).await) },
-                Done::Nothing,
-            ),
-            Action::AskLeave { peer } => caught(
-                async move {
-                    let asked = member.ask_leave(peer.clone()).await;
-                    quietly("could not ask it to leave", &peer, asked)
-                },
-                Done::Nothing,
-            ),
             Action::Disconnect { peer } => caught(
                 async move {
                     let cut = member.disconnect(peer.clone()).await;

@@ -148,20 +148,8 @@ impl Member for Pretender {
         async { links.ok_or(MemberError::Detached) }.boxed()
     }
 
-    fn leave(&self) -> BoxFuture<'_, Result<(), MemberError>> {
-        async { Ok(()) }.boxed()
-    }
-
-    fn ask_leave(&self, _: NodeName) -> BoxFuture<'_, Result<(), MemberError>> {
-        async { Ok(()) }.boxed()
-    }
-
     fn disconnect(&self, _: NodeName) -> BoxFuture<'_, Result<(), MemberError>> {
         async { Ok(()) }.boxed()
-    }
-
-    fn find_agents(&self, _: Vec<NodeName>) -> BoxFuture<'_, BTreeMap<NodeName, bool>> {
-        async { BTreeMap::new() }.boxed()
     }
 
     fn write_entry(&self, entry: Entry) -> BoxFuture<'_, Result<(), MemberError>> {

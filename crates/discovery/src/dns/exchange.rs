@@ -82,11 +82,17 @@ async fn datagrams(
             pause *= 2;
         }
 
-        // The last attempt has no EDNS, because some middleboxes drop unknown options.
+        // The later attempts have no EDNS, because some middleboxes drop unknown options. They repeat,
+        // so that a boot learns within a second that its network has come up.
         let plain = question.packet(id, false).unwrap_or(packet);
-        usage::count_request();
-        socket.send(&plain).await?;
-        receive(&socket, &mut room, id, question).await
+        loop {
+            usage::count_request();
+            socket.send(&plain).await?;
+            let answer = receive(&socket, &mut room, id, question);
+            if let Ok(answer) = timeout_at(Instant::now() + RESEND, answer).await {
+                return answer;
+            }
+        }
     };
 
     match timeout_at(until, exchange).await {

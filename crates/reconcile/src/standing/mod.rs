@@ -30,7 +30,7 @@ use trunkline_proto::{Instant, NodeName, Reason};
 
 use crate::evidence::SourceId;
 use crate::healing::{Hold, View};
-use crate::{Dial, EndKind, Engine, LinkEnd};
+use crate::{Dial, EndKind, Engine, LinkEnd, Membership};
 use hosts::Hosts;
 use members::Members;
 use meshes::Meshes;
@@ -42,7 +42,7 @@ pub use types::{
     Schema, Singleton, SourceFailure, Standing,
 };
 
-/// After its last link has closed, a node claims no singleton for at most this time. By then its
+/// After its last link has closed, and after `trunkline join`, a node claims no singleton for at most this time. By then its
 /// agent has joined a peer's mesh, or has read it.
 const REJOINING: Duration = Duration::from_secs(7);
 
@@ -62,6 +62,10 @@ pub struct Tracker {
     meshes: Meshes,
     /// The peers whose link was closed lately, and when the wait for each ends.
     closed: BTreeMap<NodeName, Instant>,
+    /// Whether an operator had taken the node out at the last update.
+    was_taken_out: bool,
+    /// When the wait for all peers ends that its return has begun.
+    returning: Option<Instant>,
     /// The linked peers that are about to be dropped.
     dropped: BTreeSet<NodeName>,
     due: Option<Instant>,
@@ -170,8 +174,14 @@ impl Tracker {
 
         let has_links = scene.links().next().is_some();
         let may_be_cut_out = engine.peers.len() > 1;
-        let lost = scene.pending(!has_links && may_be_cut_out, |peer| {
-            self.closed.contains_key(peer.name) && peer.is_redialled()
+        let is_taken_out = engine.membership() == Membership::Left;
+        if core::mem::replace(&mut self.was_taken_out, is_taken_out) && !is_taken_out {
+            self.returning = Some(later(now, REJOINING));
+        }
+        self.returning.take_if(|until| *until <= now || has_links);
+        let is_returning = self.returning.is_some();
+        let lost = scene.pending(!has_links && (may_be_cut_out || is_returning), |peer| {
+            (is_returning || self.closed.contains_key(peer.name)) && peer.is_redialled()
         });
         let untried = scene.pending(!self.round.is_settled(), |peer| {
             peer.is_untried() && !scene.is_held(peer.name)
@@ -190,9 +200,13 @@ impl Tracker {
         let outside = self.meshes.update(scene);
 
         let holds = || scene.joins.iter().flat_map(|it| it.holds.values());
+        let is_kept_out = outside.is_outranked && holds().any(Hold::is_lasting);
         let place = match round.place {
-            _ if mnesia.is_some() => Place::AwaitsMnesia,
-            _ if outside.is_outranked && holds().any(Hold::is_lasting) => Place::KeptOut,
+            _ if is_taken_out && !has_links => Place::Left,
+            _ if mnesia.is_some() && self.rules.has_mnesia.unwrap_or(!is_kept_out) => {
+                Place::AwaitsMnesia
+            }
+            _ if is_kept_out => Place::KeptOut,
             _ if is_rejoining => Place::Joining(Awaited::LostPeers),
             Some(place) => place,
             None if has_links => Place::Joined,
@@ -202,6 +216,7 @@ impl Tracker {
 
         let times = [
             self.closed.values().copied().min().filter(|_| is_rejoining),
+            self.returning,
             round.due,
             self.hosts.due(),
             self.members.due(),
@@ -212,12 +227,14 @@ impl Tracker {
         Standing {
             place,
             has_round_ended: round.has_ended,
-            doubts_silence: round.doubts_silence,
+            doubts: round.doubts,
+            doubt_limit: self.rules.doubt_limit(),
             mnesia,
             gave_up: self.members.gave_up().or(round.gave_up),
             claims: Claims {
                 are_held: round.holds_claims || is_rejoining,
-                are_held_when_cut: has_links && may_be_cut_out,
+                has_left: place == Place::Left,
+                are_held_when_cut: has_links && (may_be_cut_out || is_taken_out),
                 taken: outside.taken,
                 lease: outside.lease,
             },

@@ -9,9 +9,15 @@ use super::hosts::Hosts;
 use super::{Awaited, GaveUp, Place, Rules, Scene, SourceFailure, later};
 use crate::other_image::is_on_fly;
 
-/// How long silence leaves a node in doubt, unless its boot may take longer. That covers two
-/// attempts, while a NetworkPolicy or a cloud's firewall catches up with a new host.
+/// How long a node without a link doubts that it is alone, unless its boot may take longer. That
+/// covers two attempts, while a NetworkPolicy or a cloud's firewall catches up with a new host.
 const DOUBT: Duration = Duration::from_secs(15);
+
+impl Rules {
+    pub(super) fn doubt_limit(&self) -> Duration {
+        DOUBT.max(self.boot_limit)
+    }
+}
 
 #[derive(Clone, Debug)]
 pub(super) struct Round {
@@ -30,7 +36,7 @@ pub(super) struct Progress {
     /// `None` once it is settled.
     pub(super) place: Option<Place>,
     pub(super) has_ended: bool,
-    pub(super) doubts_silence: bool,
+    pub(super) doubts: bool,
     pub(super) holds_claims: bool,
     pub(super) gave_up: Option<GaveUp>,
     pub(super) due: Option<Instant>,
@@ -73,7 +79,7 @@ impl Round {
             };
         }
 
-        let doubt = DOUBT.max(rules.boot_limit);
+        let doubt = rules.doubt_limit();
         let is_early = scene.now < later(self.began, doubt);
         let has_links = scene.links().next().is_some();
         let place = match self.is_settled {
@@ -86,19 +92,23 @@ impl Round {
                 self.has_given_up = !is_early;
                 is_early.then_some(Place::BesideSilence)
             }
-            false => self.awaited_dial(scene, rules).map(Place::Joining),
+            false => self.awaited(scene, rules).map(Place::Joining),
         };
         self.is_settled |= place.is_none();
         self.has_given_up &= !has_links;
 
-        // Fly wakes a machine for a request, and lists stopped ones for a while. Only Mnesia waits there.
-        let is_excused = self.was_silent && scene.engine.me.ip().is_some_and(is_on_fly);
+        // Fly wakes a machine for a request, and lists stopped ones for a while. There only a new
+        // Mnesia waits for silent hosts, or beyond the boot's limit.
+        let is_late =
+            rules.has_child && !has_links && scene.now >= later(self.began, rules.boot_limit);
+        let is_excused =
+            (self.was_silent || is_late) && scene.engine.me.ip().is_some_and(is_on_fly);
         let is_open = is_early && !self.is_settled;
         let limits = [rules.boot_limit, doubt].map(|limit| later(self.began, limit));
         Progress {
             place,
             has_ended: scene.engine.up && (self.is_settled || is_excused),
-            doubts_silence: is_open && self.was_silent,
+            doubts: is_open && (self.was_silent || !has_links),
             // A Rust program awaits its dials before each claim, with limits of its own.
             holds_claims: is_open && !is_excused && (self.was_silent || !rules.follows_dials),
             gave_up: self.has_given_up.then_some(GaveUp::Silence(doubt)),
@@ -107,17 +117,18 @@ impl Round {
     }
 
     /// Peers have left a node with a child alone until now, so they may be about to dial it.
-    fn awaited_dial(&self, scene: Scene<'_>, rules: &Rules) -> Option<Awaited> {
-        let is_kept_out = scene.unlinked().any(|peer| scene.is_held(peer.name));
-        if !rules.has_child || is_kept_out || scene.now >= later(self.began, rules.boot_limit) {
+    fn awaited(&self, scene: Scene<'_>, rules: &Rules) -> Option<Awaited> {
+        if !rules.has_child || rules.boot_limit.is_zero() {
             return None;
         }
+        let is_within = |limit| scene.now < later(self.began, limit);
         let has_no_list = scene.sources().any(|(id, source)| {
             source.answered.is_none() && !scene.has_failed(id, SourceFailure::NoCluster)
         });
-        match has_no_list {
-            true => Some(Awaited::Source),
-            false => rules.was_asked.then_some(Awaited::Asker),
+        if has_no_list && is_within(rules.doubt_limit()) {
+            return Some(Awaited::Source);
         }
+        let is_kept_out = scene.unlinked().any(|peer| scene.is_held(peer.name));
+        (rules.was_asked && !is_kept_out && is_within(rules.boot_limit)).then_some(Awaited::Asker)
     }
 }

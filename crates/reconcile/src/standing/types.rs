@@ -8,6 +8,7 @@ use core::time::Duration;
 use trunkline_proto::{Instant, NodeName};
 
 use crate::healing::{Database, Hold};
+use crate::other_image::is_on_fly;
 
 /// Where a node stands, and what follows from that.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -16,8 +17,10 @@ pub struct Standing {
     pub place: Place,
     /// Whether the first round of connects has ended. It stays so until the node restarts.
     pub has_round_ended: bool,
-    /// Whether all hosts were silent, and no answer or time limit has ended that doubt.
-    pub(super) doubts_silence: bool,
+    /// Whether it has met no peer, and may still get a link.
+    pub(super) doubts: bool,
+    /// How long a doubt lasts at most. It is zero before the first update.
+    pub doubt_limit: Duration,
     pub(super) mnesia: Option<MnesiaWait>,
     pub(super) gave_up: Option<GaveUp>,
     /// What its singletons may do.
@@ -43,6 +46,8 @@ pub enum Place {
     AwaitsMnesia,
     /// A failed test or dial keeps it out of a mesh that outranks its own.
     KeptOut,
+    /// An operator has taken it out, and it has no link.
+    Left,
 }
 
 /// What a node that is still joining waits for.
@@ -63,7 +68,7 @@ pub enum Awaited {
 pub enum Boot {
     /// It waits for the first round, within its own limit.
     Waits,
-    /// It waits beyond that limit for a silent host, because Mnesia would make a new database.
+    /// It waits beyond that limit for a first link, because Mnesia would make a new database.
     Doubts,
     /// It waits without a limit.
     Held(MnesiaWait),
@@ -102,11 +107,25 @@ pub enum Schema {
     OnDisc,
 }
 
+impl Schema {
+    /// For a Mnesia that runs already, without a schema on disc. Many releases start one and never
+    /// use it, and Fly's proxy doesn't wait for a doubt. So there it waits only as one on disc does.
+    pub fn of_running(node: &NodeName) -> Self {
+        if node.ip().is_some_and(is_on_fly) {
+            Self::OnDisc
+        } else {
+            Self::New
+        }
+    }
+}
+
 /// What the singletons of a node may do.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Claims {
     /// No singleton starts now. Those that run go on.
     pub are_held: bool,
+    /// The node stands at [`Place::Left`], so no singleton runs on it.
+    pub has_left: bool,
     /// The end of the last link would hold them. A reader that sees it first waits for the next
     /// standing.
     pub are_held_when_cut: bool,
@@ -161,6 +180,8 @@ pub struct Rules {
     pub has_child: bool,
     /// Whether a peer's agent has asked for that child.
     pub was_asked: bool,
+    /// Whether the node has loaded Mnesia, if its agent knows that.
+    pub has_mnesia: Option<bool>,
     /// Whether the standing has [`Dials`].
     pub follows_dials: bool,
 }
@@ -197,7 +218,7 @@ impl Standing {
         let has_mnesia = schema != Schema::None;
         match self.mnesia.clone() {
             Some(wait) if has_mnesia => Boot::Held(wait),
-            _ if self.doubts_silence && schema == Schema::New => Boot::Doubts,
+            _ if self.doubts && schema == Schema::New => Boot::Doubts,
             _ if !self.has_round_ended => Boot::Waits,
             _ => {
                 let matters = |it: &GaveUp| has_mnesia || matches!(it, GaveUp::Silence(_));
@@ -210,12 +231,12 @@ impl Standing {
 impl Claims {
     /// Whether this singleton may start on the node.
     pub fn allow(&self, name: &Singleton) -> bool {
-        !self.are_held && !self.taken.contains_key(name)
+        !self.are_held && !self.has_left && !self.taken.contains_key(name)
     }
 
     /// Whether the node's copy of it must end.
     pub fn end(&self, name: &Singleton) -> bool {
-        self.taken.get(name) == Some(&Owner::Runs)
+        self.has_left || self.taken.get(name) == Some(&Owner::Runs)
     }
 }
 
@@ -229,7 +250,22 @@ impl Place {
             Self::BesideSilence => "beside_silence",
             Self::AwaitsMnesia => "awaits_mnesia",
             Self::KeptOut => "kept_out",
+            Self::Left => "left",
         }
+    }
+
+    /// The reverse of [`Place::as_str`]. What a joining node awaits has no name.
+    pub fn parse(name: &str) -> Option<Self> {
+        let all = [
+            Self::default(),
+            Self::Joined,
+            Self::Alone,
+            Self::BesideSilence,
+            Self::AwaitsMnesia,
+            Self::KeptOut,
+            Self::Left,
+        ];
+        all.into_iter().find(|place| place.as_str() == name)
     }
 }
 

@@ -1,7 +1,6 @@
 //! What a healthy deploy can cause is in the status at once, and is reported only when it lasts.
 
 use std::net::SocketAddr;
-use std::time::Duration;
 
 use trunkline_proto::{FileLimit, NodeName, Reason, Step};
 use trunkline_reconcile::evidence::{Kind, Peer};
@@ -296,27 +295,6 @@ fn unlisted_node_has_20_s_to_begin_its_stop() {
         assert_eq!(warnings(&world), [0; 0], "{kind:?}");
         world.run(5);
         assert_eq!(warnings(&world), [220], "{kind:?}");
-        assert!(!world.is_left("web"));
-    }
-}
-
-#[test]
-fn alarm_precedes_the_leave_however_short_the_grace_is() {
-    for seconds in [0, 3, 15, 30, 300] {
-        let config = Config {
-            removal_grace: Duration::from_secs(seconds),
-            ..Config::default()
-        };
-        let mut world = service(Kind::Authoritative, config, &[1, 2, 3, 4]);
-        world.run(199);
-        world.list("list", 2..=4);
-        world.run(600);
-        let said = world.said.iter().filter(|(_, event)| event.is_warning());
-        let is_in_order = matches!(
-            Vec::from_iter(said)[..],
-            [(..=220, Event::Alarm { .. }), (_, Event::Left { .. }), ..]
-        );
-        assert!(is_in_order, "{seconds} s: {:#?}", world.said);
     }
 }
 

@@ -5,12 +5,15 @@ use trunkline_reconcile::{Action, Alarm, Config, Event, Fraction, OnRemoved, Pee
 
 use crate::world::{World, node, refused};
 
-fn is_leave(action: &Action) -> bool {
-    matches!(action, Action::Leave { .. })
+fn disconnecting() -> Config {
+    Config {
+        on_removed: OnRemoved::Disconnect,
+        ..Config::default()
+    }
 }
 
-fn is_ask(action: &Action) -> bool {
-    matches!(action, Action::FindAgents { .. } | Action::AskLeave { .. })
+fn is_cut(action: &Action) -> bool {
+    matches!(action, Action::Disconnect { .. })
 }
 
 fn is_shrunk(event: &Event) -> bool {
@@ -28,9 +31,6 @@ fn half_a_list_ends_no_link_and_raises_one_alarm() {
         world.list("api", listed.clone());
         world.run(4 * 3600);
         assert_eq!(world.links.len(), 7, "{listed:?}");
-        assert!(!world.is_left("web"));
-        assert_eq!(world.wanted(is_leave), 0);
-        assert_eq!(world.wanted(is_ask), 0, "nobody is asked to leave");
         assert_eq!(world.count(is_shrunk), 1, "{:?}", world.said);
         assert!(world.said.len() <= 3, "{:?}", world.said);
         let help = world.said.iter().any(|(_, event)| {
@@ -58,8 +58,8 @@ fn living_peer_that_is_unlisted_with_many_others_is_dialled_again() {
 }
 
 #[test]
-fn our_node_leaves_when_one_node_or_a_tenth_of_the_fleet_is_unlisted() {
-    for (fleet, gone, leaves) in [
+fn disconnect_cuts_off_one_node_or_a_tenth_of_the_fleet() {
+    for (fleet, gone, is_believed) in [
         (2, 1, false),
         (3, 1, true),
         (8, 1, true),
@@ -69,27 +69,30 @@ fn our_node_leaves_when_one_node_or_a_tenth_of_the_fleet_is_unlisted() {
         (40, 4, true),
         (40, 5, false),
     ] {
-        let mut world = World::fleet(fleet);
+        let mut world = World::fleet_with(fleet, disconnecting());
         world.run(21);
-        world.list("api", gone + 1..=fleet);
+        world.list("api", 1..=fleet - gone);
         world.run(120);
-        assert_eq!(world.is_left("web"), leaves, "{gone} of {fleet}");
-        assert_eq!(world.wanted(is_leave), usize::from(leaves));
+        assert_eq!(world.wanted(is_cut) > 0, is_believed, "{gone} of {fleet}");
     }
 }
 
 #[test]
-fn the_removal_guard_lowers_how_many_may_leave_and_never_raises_it() {
-    for (guard, gone, leaves) in [(0.05, 3, false), (0.05, 2, true), (1.0, 5, false)] {
+fn the_removal_guard_lowers_how_many_are_cut_off_and_never_raises_it() {
+    for (guard, gone, is_believed) in [(0.05, 3, false), (0.05, 2, true), (1.0, 5, false)] {
         let config = Config {
             removal_guard: Fraction::new(guard).unwrap(),
-            ..Config::default()
+            ..disconnecting()
         };
         let mut world = World::fleet_with(40, config);
         world.run(21);
-        world.list("api", gone + 1..=40);
+        world.list("api", 1..=40 - gone);
         world.run(120);
-        assert_eq!(world.is_left("web"), leaves, "{gone} of 40, guard {guard}");
+        assert_eq!(
+            world.wanted(is_cut) > 0,
+            is_believed,
+            "{gone} of 40, guard {guard}"
+        );
     }
 }
 
@@ -103,7 +106,6 @@ fn node_that_was_unlisted_with_many_others_stays_when_those_died() {
     world.run(600);
     let forgotten = |e: &Event| matches!(e, Event::Forgotten { .. });
     assert_eq!(world.count(forgotten), 3, "{:?}", world.said);
-    assert!(!world.is_left("web"));
     assert_eq!(world.links.len(), 4);
 }
 
@@ -115,7 +117,6 @@ fn node_that_was_unlisted_first_stays_when_many_follow_within_its_grace() {
     world.run(25);
     world.list("api", 5..=8);
     world.run(600);
-    assert!(!world.is_left("web"));
     assert_eq!(world.links.len(), 7);
 }
 
@@ -159,7 +160,6 @@ fn unlisted_node_that_global_excludes_returns() {
             for _ in 0..2 {
                 thrown_out(&mut world, fleet, first);
                 world.run(5);
-                assert!(!world.is_left("web"), "{first}: {:?}", world.said);
                 assert_eq!(world.links.len(), usize::from(fleet) - 1, "{first}");
             }
         }
@@ -189,12 +189,9 @@ fn with_keep_in_the_file_no_node_leaves() {
     for listed in [vec![1, 2, 3, 4], vec![2, 3, 4, 5]] {
         let mut world = World::fleet_with(5, config.clone());
         world.run(21);
-        assert_eq!(world.count(|e| *e == Event::NobodyLeaves), 1);
         world.list("api", listed);
         world.run(600);
         assert_eq!(world.links.len(), 4);
-        assert_eq!(world.wanted(is_leave) + world.wanted(is_ask), 0);
-        assert_eq!(world.count(|e| *e == Event::NobodyLeaves), 1);
         // A dead node is removed all the same.
         world.kill(5);
         world.run(120);

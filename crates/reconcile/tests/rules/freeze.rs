@@ -1,6 +1,5 @@
 //! The process was suspended for a while: by a debugger, a sleeping machine, or a snapshot.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use proptest::prelude::*;
@@ -17,10 +16,6 @@ fn is_frozen(event: &Event) -> bool {
     matches!(event, Event::Frozen { .. })
 }
 
-fn is_ask(action: &Action) -> bool {
-    matches!(action, Action::AskLeave { .. })
-}
-
 #[test]
 fn nothing_is_removed_on_evidence_older_than_a_gap() {
     let mut world = World::fleet(4);
@@ -34,23 +29,6 @@ fn nothing_is_removed_on_evidence_older_than_a_gap() {
     world.settle();
     assert_eq!(world.count(is_frozen), 1);
     assert_eq!(world.state(4), Some(PeerState::Missing));
-    assert!(!world.is_left("web"));
-}
-
-#[test]
-fn our_own_node_does_not_leave_on_evidence_older_than_a_gap() {
-    let mut world = World::fleet(4);
-    world.run(21);
-    world.list("api", 2..=4);
-    world.run(20);
-    world.now += GAP;
-    world.poll();
-    assert!(!world.is_left("web"));
-    // Fresh answers and a fresh grace later it does.
-    world.run(15);
-    assert!(!world.is_left("web"));
-    world.run(25);
-    assert!(world.is_left("web"));
 }
 
 #[test]
@@ -127,60 +105,6 @@ fn failed_probe_from_before_a_gap_does_not_count() {
 }
 
 #[test]
-fn no_peer_is_asked_to_leave_on_evidence_older_than_a_gap() {
-    let mut world = World::fleet(5);
-    world.run(10);
-    world.list("api", 1..=4);
-    // The search for its agent runs. It has none, and that answer is on its way.
-    let found = loop {
-        world.now += Duration::from_secs(1);
-        world.poll_only();
-        match world.engine.poll_action() {
-            Some(Action::FindAgents { leaver, among }) => {
-                assert_eq!(leaver, node(5));
-                break among
-                    .into_iter()
-                    .map(|name| (name, false))
-                    .collect::<BTreeMap<_, _>>();
-            }
-            Some(Action::Audit) => world.engine.audit(world.at(), &world.links.clone()),
-            _ => {}
-        }
-    };
-    world.now += GAP;
-    // The node is listed again before the answer arrives.
-    world.list("api", 1..=5);
-    world.engine.agents(world.at(), &node(5), &found);
-    world.run(120);
-    assert_eq!(world.wanted(is_ask), 0);
-    assert_eq!(world.state(5), Some(PeerState::Connected));
-    // When it is removed for good, it is asked once.
-    world.list("api", 1..=4);
-    world.run(120);
-    assert_eq!(world.wanted(is_ask), 1);
-    world.now += GAP;
-    world.run(120);
-    assert_eq!(world.wanted(is_ask), 1);
-}
-
-#[test]
-fn no_peer_is_asked_to_leave_before_a_fresh_answer() {
-    let mut world = World::fleet(5);
-    world.run(10);
-    world.list("api", 1..=4);
-    // Removed, but still within its time to leave.
-    world.run(41);
-    assert_eq!(world.wanted(is_ask), 0);
-    world.now += GAP;
-    world.fail("api", "the network comes up later than we do");
-    world.run(600);
-    assert_eq!(world.wanted(is_ask), 0);
-    world.list("api", 1..=4);
-    world.run(30);
-    assert_eq!(world.wanted(is_ask), 1);
-}
-
-#[test]
 fn links_lost_in_a_gap_are_made_again_at_once() {
     let mut world = World::fleet(4);
     world.run(21);
@@ -226,14 +150,11 @@ proptest! {
             world.list("api", nodes);
             world.run(secs);
         }
-        let decided = |event: &Event| matches!(event, Event::Forgotten { .. } | Event::Left { .. });
+        let decided = |event: &Event| matches!(event, Event::Forgotten { .. });
         world.clear_events();
         let pending = world.engine.status(world.at()).topologies[0].missing > 0;
         world.now += Duration::from_secs(gap);
-        // A node that was removed before the gap gets its time to leave again.
-        world.run(9);
-        prop_assert_eq!(world.wanted(is_ask), 0, "{:?}", world.said);
-        world.run(20);
+        world.run(29);
         prop_assert_eq!(world.count(decided), 0, "{:?}", world.said);
         prop_assert!(!pending || world.count(is_frozen) == 1, "{:?}", world.said);
     }

@@ -138,7 +138,7 @@ proptest! {
         world.run(1300);
         let status = world.engine.status(world.at());
         prop_assert_eq!(status.connected(), 8, "{:#?}", status);
-        prop_assert!(status.topologies.iter().all(|t| !t.left && t.missing == 0));
+        prop_assert!(status.topologies.iter().all(|t| t.missing == 0));
         // After that the only actions are probes.
         world.clear_events();
         world.run(600);
@@ -212,8 +212,6 @@ proptest! {
             world.run(secs.into());
         }
         prop_assert_eq!(world.links.len(), 5);
-        prop_assert!(!world.is_left("web"));
-        prop_assert_eq!(world.wanted(|a| matches!(a, Action::Leave { .. })), 0);
     }
 
     #[test]

@@ -63,19 +63,6 @@ fn peer_listed_again_within_the_grace_is_not_removed() {
 }
 
 #[test]
-fn peer_that_a_complete_list_lacks_is_not_dialled_again() {
-    let mut world = World::fleet(4);
-    world.run(10);
-    world.list("api", 1..=3);
-    world.run(5);
-    world.clear_events();
-    // It is leaving, and a dial would bring it back.
-    world.cut(4);
-    world.run(120);
-    assert!(world.dials(4).is_empty());
-}
-
-#[test]
 fn one_step_removes_at_most_the_guard() {
     let mut world = World::fleet(21);
     world.run(10);
@@ -176,34 +163,12 @@ fn topology_removes_only_its_own_members() {
 }
 
 #[test]
-fn removed_living_peer_keeps_its_link_and_is_reported_once() {
-    let mut world = World::fleet(4);
-    world.agents.insert(node(4));
-    world.run(10);
-    world.clear_events();
-    world.list("api", 1..=3);
-    world.run(600);
-    assert_eq!(world.state(4), Some(PeerState::UnlistedButConnected));
-    let said = |e: &Event| matches!(e, Event::UnlistedButConnected { .. });
-    assert_eq!(world.count(said), 1);
-    assert_eq!(world.count(|e| matches!(e, Event::Lost { .. })), 0);
-    // When its link ends it is not dialled. When a message reconnects it, no event follows.
-    world.cut(4);
-    world.run(60);
-    world.dial_in(4);
-    world.run(60);
-    assert_eq!(world.state(4), Some(PeerState::UnlistedButConnected));
-    assert_eq!(world.count(said), 1);
-    assert!(world.dials(4).is_empty());
-}
-
-#[test]
 fn removed_peer_that_reconnects_by_itself_is_reported_once() {
     let mut world = World::fleet(4);
     world.run(10);
     world.list("api", 1..=3);
     world.run(10);
-    world.cut(4);
+    world.kill(4);
     world.run(60);
     assert_eq!(world.state(4), None);
     for _ in 0..3 {
@@ -224,7 +189,7 @@ fn removed_peer_that_restarts_before_it_is_listed_causes_no_warning() {
     world.run(10);
     world.list("api", 1..=3);
     world.run(10);
-    world.cut(4);
+    world.kill(4);
     world.run(60);
     world.dial_in(4);
     world.run(6);
@@ -248,7 +213,6 @@ fn links_to_removed_peers_are_cut_only_if_configured() {
     world.list("api", 1..=3);
     world.run(60);
     assert_eq!(world.wanted(|a| matches!(a, Action::Disconnect { .. })), 1);
-    assert_eq!(world.wanted(|a| matches!(a, Action::FindAgents { .. })), 0);
     assert_eq!(world.state(4), None);
 }
 

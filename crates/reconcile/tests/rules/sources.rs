@@ -72,7 +72,6 @@ fn empty_answer_raises_an_alarm_and_removes_no_node() {
     world.list("api", []);
     world.run(3600);
     assert_eq!(world.links.len(), 3);
-    assert!(!world.is_left("web"));
     assert_eq!(world.said.len(), 1, "{:?}", world.said);
     assert_eq!(world.count(is_alarm(Alarm::Empty)), 1);
     world.list("api", 1..=4);
@@ -119,7 +118,6 @@ fn answer_without_our_node_raises_an_alarm() {
     assert_eq!(world.count(is_alarm(Alarm::WithoutSelf)), 1);
     // It was never listed, so it doesn't leave.
     assert_eq!(world.links.len(), 2);
-    assert!(!world.is_left("web"));
 }
 
 #[test]
@@ -179,7 +177,6 @@ fn sample_may_sometimes_lack_our_node() {
     world.list("a", [2]);
     world.run(60);
     assert_eq!(world.count(is_alarm(Alarm::WithoutSelf)), 1);
-    assert!(!world.is_left("fly"), "absence from a sample means little");
 }
 
 #[test]

@@ -11,7 +11,7 @@ use trunkline_reconcile::standing::{
     Awaited, Boot, JoinReport, Owner, Place, Rules, Schema, Singleton, SourceFailure, Standing,
     Test, Tracker,
 };
-use trunkline_reconcile::{Config, Engine, HealthRule, TopologyRules};
+use trunkline_reconcile::{Config, Engine, HealthRule, Membership, TopologyRules};
 
 use self::Event::*;
 
@@ -44,6 +44,7 @@ enum Event {
     /// The agent can't read the mesh of this peer, whose node has ended.
     Unread(&'static str),
     Reported,
+    Order(Membership),
     AgentRestarts,
 }
 
@@ -64,6 +65,7 @@ const CHILD: Rules = Rules {
     boot_limit: Duration::from_secs(5),
     has_child: true,
     was_asked: false,
+    has_mnesia: None,
     follows_dials: false,
 };
 
@@ -185,6 +187,7 @@ impl Node {
                 };
                 self.tracker.looked(now, &nodes[0], Ok(Some(view)));
             }
+            Order(membership) => self.engine.set_membership(now, membership),
             Reported => self.joins.has_reported_kept_out = true,
             AgentRestarts => {
                 let members = self.tracker.members();
@@ -223,7 +226,7 @@ impl Node {
             Refused(_) => engine.connect_result(now, peer, failed(true)),
             TimedOut(_) => engine.connect_result(now, peer, failed(false)),
             Unhealthy(_) => engine.health(now, &TopologyId("web".into()), peer, Err("no".into())),
-            Stops(_) => engine.set_stopping(now, [peer.clone()].into()),
+            Stops(_) => engine.set_stopping([peer.clone()].into()),
             Dropped(_) => self.tracker.dropping(peer),
             _ => {
                 let step = Step::Connect;
@@ -272,6 +275,7 @@ fn check(node: impl Fn() -> Node, beginning: &[Event], cases: &[Case<'_>]) {
 }
 
 const JOINING: &str = "joining; waits waits waits; stands by";
+const DOUBTING: &str = "joining; waits doubts waits; stands by";
 const JOINED: &str = "joined; goes goes goes; starts";
 const ALONE: &str = "alone; goes goes goes; starts";
 const SILENCE: &str = "beside_silence; waits doubts waits; stands by";
@@ -281,11 +285,13 @@ const REJOINING: &str = "joining; goes goes goes; stands by";
 fn first_round_ends_when_no_link_is_likely_to_come() {
     #[rustfmt::skip]
     check(|| on_a_lan(CHILD), &[], &[
-        ("no answer yet",            &[After(4000)], JOINING),
+        ("no answer yet",            &[After(4000)], DOUBTING),
         ("the first machine of all", &[Lists("b")], ALONE),
         ("NXDOMAIN",                 &[Fails(SourceFailure::NoCluster)], ALONE),
-        ("a source fails",           &[Fails(SourceFailure::Unknown), After(4900)], JOINING),
-        ("until await",              &[Fails(SourceFailure::Unknown), After(5000)], ALONE),
+        ("a source fails",           &[Fails(SourceFailure::Unknown), After(4900)], DOUBTING),
+        ("beyond await",             &[Fails(SourceFailure::Unknown), After(14_900)], DOUBTING),
+        ("for 15 s",                 &[Fails(SourceFailure::Unknown), After(15_000)], ALONE),
+        ("a link, and no answer",    &[Up("a"), After(4000)], JOINING),
         ("until a peer dials",       &[Fails(SourceFailure::Unknown), Up("a")], JOINED),
         ("until it answers",         &[Fails(SourceFailure::Unknown), Lists("b")], ALONE),
         ("a slow peer",              &[Lists("abc"), Up("a"), After(4000)], JOINING),
@@ -302,10 +308,9 @@ fn first_round_ends_when_no_link_is_likely_to_come() {
 
 #[test]
 fn silence_of_all_hosts_is_doubted() {
-    const DOUBTING: &str = "joining; waits doubts waits; stands by";
     #[rustfmt::skip]
     check(|| on_a_lan(CHILD), &[Silent("ac")], &[
-        ("before the second SYN",  &[Lists("abc"), After(1200)], JOINING),
+        ("before the second SYN",  &[Lists("abc"), After(1200)], DOUBTING),
         ("after it",               &[Lists("abc"), After(1300)], SILENCE),
         ("the attempts time out",  &[Lists("abc"), After(5000), TimedOut("ac"), After(9900)], SILENCE),
         ("for 15 s",               &[Lists("abc"), After(15_000)], "alone; warns warns warns; starts"),
@@ -337,14 +342,22 @@ fn on_fly_only_a_new_mnesia_waits_for_silent_hosts() {
         ("a stopped machine", &[Lists("ab"), After(1300)], GOES),
         ("under learn",       &[Unheard("a")], GOES),
         ("it answers",        &[Lists("ab"), After(3000), Up("a")], JOINED),
+        ("DNS is late",       &[After(4900)], DOUBTING),
+        ("beyond await",      &[After(5000)], "joining; goes doubts goes; starts"),
     ]);
+
+    let running = |node: &str| Schema::of_running(&node.parse().unwrap());
+    assert_eq!(
+        [running("a@fdaa::1"), running("a@10.0.0.1")],
+        [Schema::OnDisc, Schema::New]
+    );
 }
 
 #[test]
 fn cold_start_under_a_health_check_waits_only_for_the_checks() {
     #[rustfmt::skip]
     check(|| Node::new("10.0.0.", CHILD, Some(HealthRule::default())), &[Lists("abc")], &[
-        ("one has no result", &[Unhealthy("a"), After(4000)], JOINING),
+        ("one has no result", &[Unhealthy("a"), After(4000)], DOUBTING),
         ("all fail",          &[Unhealthy("ac")], ALONE),
         ("one host is off",   &[Silent("c"), Unhealthy("a"), After(1300)], ALONE),
     ]);
@@ -360,8 +373,8 @@ fn node_that_was_asked_waits_for_that_dial() {
     };
     #[rustfmt::skip]
     check(asked, &[], &[
-        ("NXDOMAIN",       &[Fails(SourceFailure::NoCluster), After(4900)], JOINING),
-        ("only itself",    &[Lists("b"), After(4900)], JOINING),
+        ("NXDOMAIN",       &[Fails(SourceFailure::NoCluster), After(4900)], DOUBTING),
+        ("only itself",    &[Lists("b"), After(4900)], DOUBTING),
         ("the dial comes", &[Lists("b"), After(900), Up("a")], JOINED),
         ("none comes",     &[Lists("b"), After(5000)], ALONE),
         ("it is kept out", &[Lists("ab"), Held("a")], ALONE),
@@ -510,7 +523,7 @@ fn rust_program_follows_the_dials_after_each_loss() {
 
     #[rustfmt::skip]
     check(program, &[], &[
-        ("its own limits hold", &[], "joining; waits waits waits; starts"),
+        ("its own limits hold", &[], "joining; waits doubts waits; starts"),
         ("silent hosts",        &[Silent("a"), Lists("ab"), After(1300)], SILENCE),
     ]);
 }
@@ -519,4 +532,55 @@ fn rust_program_follows_the_dials_after_each_loss() {
 fn name_of_a_singleton_is_not_shown() {
     let standing = on_a_lan(CHILD).play(&[&[Lists("abc"), Reads("ac", Some(Owner::Runs))]]);
     assert!(format!("{standing:?}").contains("{Singleton { .. }: Runs}"));
+}
+
+#[test]
+fn failing_source_holds_no_singleton_with_an_await_of_zero() {
+    let node = on_a_lan(Rules {
+        boot_limit: Duration::ZERO,
+        ..CHILD
+    });
+    assert_eq!(
+        summary(&node.play(&[&[Fails(SourceFailure::Unknown)]])),
+        ALONE
+    );
+}
+
+#[test]
+fn node_that_has_left_runs_no_singleton_without_a_link() {
+    const CUT: Event = Down("a", "disconnect");
+    #[rustfmt::skip]
+    check(|| on_a_lan(CHILD), &[Lists("ab"), Up("a"), Order(Membership::Left)], &[
+        ("its link has not ended yet", &[], JOINED),
+        ("it has ended",               &[CUT, After(600_000)], "left; goes goes goes; ends"),
+        ("a message connects it",      &[CUT, Up("a")], JOINED),
+        ("it dials again",             &[CUT, After(60_000), Order(Membership::Joined), After(6900)], REJOINING),
+        ("its peer has ended",         &[CUT, Order(Membership::Joined), Refused("a")], ALONE),
+        ("no dial ends in 7 s",        &[CUT, Order(Membership::Joined), After(7000)], ALONE),
+        ("it has joined",              &[CUT, Order(Membership::Joined), Up("a")], JOINED),
+    ]);
+}
+
+#[test]
+fn only_a_node_with_mnesia_awaits_it_while_it_is_kept_out() {
+    let events = [
+        Lists("abc"),
+        Refused("c"),
+        Held("a"),
+        Say("a", Database::Mnesia),
+        Reads("ac", None),
+    ];
+    let place = |has_mnesia| {
+        on_a_lan(Rules {
+            has_mnesia,
+            ..CHILD
+        })
+        .play(&[&events])
+        .place
+    };
+    let places = [Some(true), Some(false), None].map(place);
+    assert_eq!(
+        places,
+        [Place::AwaitsMnesia, Place::KeptOut, Place::KeptOut]
+    );
 }

@@ -51,7 +51,6 @@ fn a_second_site_need_not_list_our_node() {
         foreign(&world),
         ["our own node is not listed here, it belongs to app · far"]
     );
-    assert!(!world.is_left("far") && !world.is_left("app"));
     assert_eq!(world.links.len(), 4);
     let status = world.engine.status(world.at());
     let far = status.topologies.iter().find(|t| t.topology.0 == "far");
@@ -119,7 +118,7 @@ fn topology_that_no_longer_lists_our_node_raises_an_alarm() {
 }
 
 #[test]
-fn our_node_leaves_the_topology_that_unlists_it_and_keeps_the_other() {
+fn our_node_stays_in_both_sites_when_one_unlists_it() {
     let mut world = two_sites();
     world.list("api", [1, 7, 8]);
     world.run(60);
@@ -127,11 +126,10 @@ fn our_node_leaves_the_topology_that_unlists_it_and_keeps_the_other() {
     world.run(26);
     assert_eq!(alarms(&world), [without_self("far")]);
     world.run(60);
-    assert!(world.is_left("far") && !world.is_left("app"));
     assert_eq!(world.state(2), Some(PeerState::Connected));
     world.cut(7);
     world.run(60);
-    assert!(!world.links.contains(&crate::world::node(7)), "left");
+    assert_eq!(world.state(7), Some(PeerState::Connected));
 }
 
 #[test]

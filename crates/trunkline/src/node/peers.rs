@@ -108,6 +108,7 @@ impl Node {
             env: Env::from_process(),
             allows_guest: true,
             standing: Rules {
+                has_mnesia: Some(false),
                 follows_dials: true,
                 ..Rules::default()
             },

@@ -89,10 +89,20 @@ impl Claimant {
         claimed
     }
 
-    /// Returns when a mesh that outranks the node's own runs this singleton.
-    pub(super) async fn runs_elsewhere(&self, name: &Term) {
+    /// Returns why the node's copy must end: it has left, or a mesh that outranks its own runs one.
+    pub(super) async fn must_end(&self, name: &Term) -> &'static str {
         let key = Singleton(name.to_vec());
-        until(&*self.peers, |claims| claims.end(&key)).await;
+        let mut has_left = false;
+        until(&*self.peers, |claims| {
+            has_left = claims.has_left;
+            claims.end(&key)
+        })
+        .await;
+        if has_left {
+            "may not run outside the cluster, which this node has left,"
+        } else {
+            "runs on nodes that this one has not joined,"
+        }
     }
 }
 
@@ -101,6 +111,11 @@ async fn stand_by(peers: &dyn Peers, name: &Term) {
     let key = Singleton(name.to_vec());
     let mut is_logged = false;
     let allows = |claims: &Claims| {
+        if claims.has_left && !std::mem::replace(&mut is_logged, true) {
+            tracing::info!(
+                "a singleton stands by, because this node has left its cluster · {name}"
+            );
+        }
         if claims.taken.contains_key(&key) && !std::mem::replace(&mut is_logged, true) {
             tracing::info!(
                 "a singleton stands by, because nodes that this one has not joined have it · {name}"

@@ -210,7 +210,7 @@ impl<S: GenServer> Supervisor<S> {
         let why = tokio::select! {
             biased;
             lost = self.global.wait_for_owner(&self.name, is_lost) => lost.ok().map(|_| "has lost its name"),
-            () = self.claimant.runs_elsewhere(&self.name) => Some("runs on nodes that this one has not joined,"),
+            why = self.claimant.must_end(&self.name) => Some(why),
             end = exit_or_stop(process, server, stand_in, limit) => return end,
         };
 

@@ -277,7 +277,11 @@ const SILENCE: [&str; 3] = [
 ];
 
 /// How the package and a Rust node say that a boot goes on without the peers.
-const LATE_BOOT: [&str; 2] = ["the application starts anyway", "the program goes on"];
+const LATE_BOOT: [&str; 3] = [
+    "the application starts anyway",
+    "the boot goes on unless a singleton holds it",
+    "the program goes on",
+];
 
 /// Whether this action justifies a later warning on host `on`. A warning that is missing here is a
 /// surprise: fix the product, and don't add it.

@@ -4,7 +4,6 @@ mod databases;
 mod dials;
 mod direct_dials;
 mod full_link;
-mod leaving;
 mod links;
 mod lookups;
 mod mixed_fleet;

@@ -244,7 +244,6 @@ impl Source for Script {
 pub(crate) fn quick() -> Config {
     Config {
         removal_grace: Duration::from_secs(2),
-        leave_grace: Duration::from_secs(2),
         ..Config::default()
     }
 }

@@ -63,7 +63,6 @@ async fn unlisted_node_that_global_excludes_returns() -> Result<()> {
         for node in &nodes {
             until_on(node, "length(nodes())", "5");
         }
-        assert!(!agents[5].has_said("it leaves the others"));
     }
     Ok(())
 }

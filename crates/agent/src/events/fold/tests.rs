@@ -50,6 +50,17 @@ fn logged(ms: u64, node: &str, event: Engine) -> String {
     said(ms, node, ClusterEvent::Engine(event))
 }
 
+/// A line of `a` that today's engine no longer writes. It is a warning if it has a fix.
+fn of_earlier_agent(ms: u64, fact: Fact, text: &str) -> String {
+    let like = match text.matches(" · ").count() {
+        2 => Engine::UnlistedButConnected { peer: name("c") },
+        _ => Engine::Forgotten { peer: name("c") },
+    };
+    let mut record = serde_json::to_value(written(0, &ClusterEvent::Engine(like))).unwrap();
+    (record["fact"], record["text"]) = (serde_json::to_value(fact).unwrap(), text.into());
+    recorded(ms, "a", &serde_json::from_value(record).unwrap())
+}
+
 fn alerted(ms: u64, node: &str, alert: trunkline_cluster::Alert) -> String {
     let event = ClusterEvent::Alert {
         node: name(node),

@@ -43,9 +43,13 @@ pub(super) fn review(exam: &Examination, report: &mut Report) {
     for agent in &exam.agents {
         let findings = judge(&agent.node, &agent.health, report);
         report.add(Subject::Host, findings);
-        let effect = outside::effect(&agent.standing).map(|(code, text)| {
+        let effect = outside::effect(agent.standing).map(|text| {
             let cure = "repair what the other lines name, and the node joins by itself";
-            ALARM.warn(code, format!("{}: {text}", agent.node), cure)
+            ALARM.warn(
+                agent.standing.as_str(),
+                format!("{}: {text}", agent.node),
+                cure,
+            )
         });
         report.add(Subject::Host, effect);
     }

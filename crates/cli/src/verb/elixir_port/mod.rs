@@ -24,7 +24,7 @@ use trunkline_agent::identity::build_cx;
 use trunkline_agent::identity::cookie::Asker;
 use trunkline_agent::service::telemetry::{AlarmChange, AlarmChanges, Figures, is_planned_end};
 use trunkline_agent::socket::{Folders, LocalAgent};
-use trunkline_agent::status::AgentStatus;
+use trunkline_agent::status::{AgentStatus, FullStatus};
 use trunkline_agent::{Agent, AgentConfig, Identity, IfMissing};
 use trunkline_cluster::ClusterEvent;
 use trunkline_discovery::platform::{Env, StrategyChoice, default_strategy};
@@ -47,7 +47,7 @@ use crate::runtime::block_on;
 
 /// The package looks for this text in the binary's file, and refuses a binary without it. Raise the
 /// number here and in `agent.ex` whenever a flag, variable, request or message of the port changes.
-static PROTOCOL: &str = "trunkline-port-protocol:3;";
+static PROTOCOL: &str = "trunkline-port-protocol:4;";
 
 #[derive(clap::Args)]
 pub(crate) struct Args {
@@ -78,7 +78,7 @@ enum Message {
     OtherAgent,
     /// Where the node stands. It is sent at each change.
     Standing(Box<standing::Message>),
-    Status(Box<AgentStatus>),
+    Status(Box<FullStatus>),
     /// Precedes each status, so that one request serves all callers.
     Figures(Figures),
     Alarm(AlarmChange),
@@ -185,8 +185,8 @@ pub(crate) fn run(args: &Args, cx: &Context) -> Result<ExitCode, Failure> {
 }
 
 fn answer_status(agent: &Agent) {
-    let status = agent.status();
-    let figures = Message::Figures(Figures::of(agent, &status));
+    let status = agent.full_status();
+    let figures = Message::Figures(Figures::of(agent, &status.status));
     let messages = [figures, Message::Status(status.into())];
     stderr::write_answer(messages.map(|it| it.line()).concat());
 }

@@ -22,6 +22,9 @@ const BOOT_SECONDS: u32 = 20;
 pub(super) struct Message {
     has_round_ended: bool,
     boot: BootStatus,
+    /// In milliseconds. The package ends each doubt and hold by then, also if this agent hangs.
+    doubt_limit: u128,
+    has_left: bool,
     holds_claims: bool,
     holds_claims_when_cut: bool,
     /// Each name in the external format, so that it makes no atom, and whether its child runs.
@@ -40,7 +43,10 @@ struct RoundTrip {
 
 /// Calls `send` now, and at each change.
 pub(super) async fn push(agent: &Agent, env: &Env, send: impl Fn(Message)) -> Infallible {
-    let schema = env.text(MNESIA).and_then(parse_schema);
+    let schema = env.text(MNESIA).and_then(|name| match name {
+        "running" => Some(Schema::of_running(&agent.status().node.name.parse().ok()?)),
+        name => parse_schema(name),
+    });
     let schema = schema.unwrap_or(Schema::None);
     let (measured, mut round_trip) = watch::channel(None);
     let mut standing = agent.standing();
@@ -88,6 +94,8 @@ impl Message {
         Self {
             has_round_ended: standing.has_round_ended,
             boot: BootStatus::new(standing, schema),
+            doubt_limit: standing.doubt_limit.as_millis(),
+            has_left: claims.has_left,
             holds_claims: claims.are_held,
             holds_claims_when_cut: claims.are_held_when_cut,
             taken: taken.collect(),

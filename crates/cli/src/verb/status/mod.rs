@@ -43,7 +43,7 @@ pub(crate) fn run(args: &Args, cx: &Context) -> Result<ExitCode, Failure> {
         output::text(&text::text(
             &agent.status,
             &agent.health,
-            &agent.standing,
+            agent.standing,
             change.as_ref(),
             args.syntax,
         ))?;

@@ -10,6 +10,8 @@ use trunkline_cluster::health::LinkState;
 
 use super::away::{urgency, why_not};
 use super::link;
+use trunkline_reconcile::standing::Place;
+
 use crate::console::output::{SyntaxFlag, counted, list, visible};
 use crate::cookie_change::CookieChange;
 use crate::other_image::Apart;
@@ -23,7 +25,7 @@ const OPEN_PORTS: &str = "open the distribution port and EPMD's (4369) between t
 pub(super) fn text(
     status: &AgentStatus,
     health: &Health,
-    standing: &str,
+    standing: Place,
     change: Option<&CookieChange>,
     syntax: SyntaxFlag,
 ) -> String {
@@ -62,7 +64,7 @@ pub(super) fn text(
     let paths = broken_paths(status, syntax);
     section(&mut out, "can't connect to each other", paths);
     // It is an effect, so it follows its causes.
-    let effect = outside::effect(standing).map(|(code, text)| format!("{code}: {text}"));
+    let effect = outside::effect(standing).map(|text| format!("{}: {text}", standing.as_str()));
     section(&mut out, "standing", Vec::from_iter(effect));
     let (leaving, unlisted): (Vec<_>, Vec<_>) = status
         .unlisted

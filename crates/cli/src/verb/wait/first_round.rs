@@ -111,10 +111,17 @@ async fn ask_schema(me: &Node, peer: &Peer) -> Result<Schema, RpcError> {
     if version.is_none_or(|it| it.is_atom("undefined")) {
         return Ok(Schema::None);
     }
-    match ask("mnesia", "system_info", vec![term!(use_dir)]).await? {
-        Some(answer) if answer.is_atom("true") => Ok(Schema::OnDisc),
-        _ => Ok(Schema::New),
-    }
+    let says = async |item, value| {
+        let answer = ask("mnesia", "system_info", vec![item]).await?;
+        Ok::<_, RpcError>(answer.is_some_and(|answer| answer.is_atom(value)))
+    };
+    Ok(if says(term!(use_dir), "true").await? {
+        Schema::OnDisc
+    } else if says(term!(is_running), "yes").await? {
+        Schema::of_running(&peer.node)
+    } else {
+        Schema::New
+    })
 }
 
 fn explain(boot: &BootStatus, node: &NodeName) -> Failure {

@@ -1,5 +1,5 @@
-//! Tells a node that goes on purpose from one that fails. It changes what is reported and when an
-//! unlisted node leaves, and never who is dialled. The notices themselves are in
+//! Tells a node that goes on purpose from one that fails. It changes what is reported. It changes
+//! who is dialled only while the agent has no list. The notices themselves are in
 //! `member/notice.rs`.
 //!
 //! | file | what it does |

@@ -3,8 +3,8 @@
 use trunkline_proto::Instant;
 
 use super::{Joiner, Output};
-use crate::healing::HealingEvent;
 use crate::healing::times::{ALONE, later};
+use crate::healing::{HealingEvent, Hold};
 
 /// The warning that our node has no link because of a broken path.
 #[derive(Clone, Copy, Debug)]
@@ -12,6 +12,13 @@ pub(super) enum Alone {
     No,
     Due(Instant),
     Reported,
+}
+
+/// Losses of the last link that were less than [`ALONE`] apart.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Cuts {
+    first: Instant,
+    last: Instant,
 }
 
 impl Joiner {
@@ -33,6 +40,26 @@ impl Joiner {
             && let Some((peer, hold)) = healing.holds.iter().find(|(_, it)| it.is_evidence())
         {
             let event = HealingEvent::Alone(peer.clone(), hold.clone());
+            self.outputs.push_back(Output::Event(event));
+            self.alone = Alone::Reported;
+        }
+    }
+
+    /// The last link has ended. If the application brings it back after each cut, our node is never
+    /// alone for long, and no round holds a peer back. So a row of such cuts counts too.
+    pub(super) fn note_last_loss(&mut self) {
+        let (me, now) = (&self.healing.me, self.healing.now);
+        let row = self.cuts.filter(|cuts| now < later(cuts.last, ALONE));
+        let first = row.map_or(now, |cuts| cuts.first);
+        self.cuts = Some(Cuts { first, last: now });
+
+        if later(first, ALONE) <= now
+            && !matches!(self.alone, Alone::Reported)
+            && let Some(path) = self.healing.findings.shown().find(|path| path.has(me))
+        {
+            let (one, other) = path.ends();
+            let peer = if one == me { other } else { one };
+            let event = HealingEvent::Alone(peer.clone(), Hold::Broken(path.clone()));
             self.outputs.push_back(Output::Event(event));
             self.alone = Alone::Reported;
         }

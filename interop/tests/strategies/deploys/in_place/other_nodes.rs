@@ -52,7 +52,7 @@ fn visible_member_without_global_is_named_by_the_boot_and_by_doctor() -> Result<
     node.until_printed("a singleton starts on this node");
     let log = node.process.output();
     assert_eq!(site.reports.warnings().len(), 1, "{log}");
-    assert!(!log.contains("starts anyway"), "{log}");
+    assert!(!log.contains(" ms, the "), "{log}");
 
     let is_named = || {
         let said = site.doctor().unwrap();

@@ -49,7 +49,6 @@ fn deploy_with_new_names_is_one_calm_entry() {
         (0, without_self()),
         (11, Engine::AlarmOver { topology }),
         (11, listed(&[], &["a"])),
-        (11, Engine::AskedToLeave { peer: a() }),
         (11, Engine::Disconnecting { peer: a() }),
         (17, listed(&["d"], &[])),
         (18, cannot_connect("d", not_started())),

@@ -59,7 +59,6 @@ fn end_of(event: &Engine) -> Option<String> {
         Engine::Guarded { .. } | Engine::UnlistedButConnected { .. } => listed_again(),
         Engine::Unhealthy { peer, .. } => Engine::Healthy { topology, peer },
         Engine::CannotConnect { peer, .. } => Engine::Forgotten { peer },
-        Engine::Left { .. } | Engine::LeaveFailed { .. } => Engine::Returned { topology },
         Engine::Membership { .. } | Engine::ConnectedAfterLeave { .. } => own(Membership::Joined),
         Engine::Note { note, .. } if matches!(note.kind, NoteKind::Unlisted(_)) => {
             Engine::Forgotten { peer: c() }
@@ -77,10 +76,7 @@ fn end_of(event: &Engine) -> Option<String> {
         | Engine::Healthy { .. }
         | Engine::RealName { .. }
         | Engine::Forgotten { .. }
-        | Engine::AskedToLeave { .. }
         | Engine::Disconnecting { .. }
-        | Engine::NobodyLeaves
-        | Engine::Returned { .. }
         | Engine::Frozen { .. } => return None,
     };
     Some(logged(82_000, "a", end))
@@ -122,8 +118,6 @@ fn each_fault_of_the_engine_has_its_fix_until_it_ends() {
         Engine::UnlistedButConnected { peer: c() },
         Engine::Unhealthy { topology: web(), peer: c(), why: why() },
         Engine::CannotConnect { peer: c(), reason: Reason::CookieMismatch },
-        Engine::Left { topology: web(), disconnects: true },
-        Engine::LeaveFailed { topology: web(), why: why() },
         own(Membership::Draining),
         own(Membership::Left),
         Engine::ConnectedAfterLeave { peer: c() },
@@ -393,4 +387,27 @@ fn removal_in_steps_ends_when_its_last_peer_is_forgotten() {
 fn silence_of_a_node_ends_with_its_crash() {
     let incident = first("0 a alarm node_silent; 14000 a crashed; 14010 a agent_stopped");
     assert_eq!(incident.over_after_ms, Some(14_000));
+}
+
+#[test]
+fn leave_that_an_earlier_agent_recorded_ends_when_the_node_is_listed_again() {
+    let topology = || "web".into();
+    let returned = of_earlier_agent(
+        82_000,
+        Fact::Returned {
+            topology: topology(),
+        },
+        "listed again · web",
+    );
+    for fact in [
+        Fact::Left {
+            topology: topology(),
+        },
+        Fact::LeaveFailed {
+            topology: topology(),
+        },
+    ] {
+        let left = of_earlier_agent(0, fact, "no longer listed · web · list it again");
+        assert_ends(&left, "list it again", &returned);
+    }
 }

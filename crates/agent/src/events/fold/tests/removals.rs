@@ -130,19 +130,22 @@ fn note_explains_no_other_loss_and_no_planned_stop() {
 #[test]
 fn removal_of_a_living_node_is_no_warning() {
     let peer = || "c@h".parse().unwrap();
-    for (event, reason, text) in [
+    for (line, reason, text) in [
         (
-            Engine::Disconnecting { peer: peer() },
+            logged(0, "a", Engine::Disconnecting { peer: peer() }),
             "disconnect",
             "c@h left the list, so the agents ended its links (on_removed)",
         ),
         (
-            Engine::AskedToLeave { peer: peer() },
+            of_earlier_agent(
+                0,
+                Fact::AskedToLeave { peer: "c@h".into() },
+                "asked to leave · c@h",
+            ),
             "closed",
             "c@h left the list, so an agent asked it to leave",
         ),
     ] {
-        let line = logged(0, "a", event);
         let ends = format!("4 a {reason} c@h was_listed; 6 b {reason} c@h was_listed");
         check(&format!("{line}; {ends}"), &[text]);
     }
