@@ -61,7 +61,7 @@ defmodule Trunkline.Boot do
     cond do
       Node.list() != [] -> true
       stopping?() or now() >= until -> false
-      true -> Process.sleep(@link_check) && linked_by?(until)
+      true -> with :ok <- Process.sleep(@link_check), do: linked_by?(until)
     end
   end
 
