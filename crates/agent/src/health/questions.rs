@@ -95,11 +95,5 @@ impl<'a> Questions<'a> {
 
 /// `a, b`, or `a, b, c, d, e and 3 more`.
 pub(super) fn some_of(nodes: impl IntoIterator<Item = impl Display>) -> String {
-    let mut nodes = nodes.into_iter().fuse();
-    let named = nodes.by_ref().take(NAMED).map(|node| node.to_string());
-    let named = Vec::from_iter(named).join(", ");
-    match nodes.count() {
-        0 => named,
-        more => format!("{named} and {more} more"),
-    }
+    trunkline_proto::some_of(NAMED, nodes)
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
-use trunkline_proto::NodeName;
+use trunkline_proto::{NodeName, some_of};
 use trunkline_reconcile::standing::{Awaited, Boot, GaveUp, Place, Schema, Standing};
 
 /// A message names at most this many members.
@@ -117,9 +117,5 @@ fn without(gave_up: GaveUp) -> (String, &'static str) {
 const SILENCE_FIX: &str = "if those hosts run, check the firewall or NetworkPolicy of this one";
 
 fn list(members: &BTreeSet<NodeName>) -> String {
-    let shown = Vec::from_iter(members.iter().take(SHOWN).map(NodeName::as_str)).join(", ");
-    match members.len().saturating_sub(SHOWN) {
-        0 => shown,
-        more => format!("{shown}, and {more} more"),
-    }
+    some_of(SHOWN, members)
 }

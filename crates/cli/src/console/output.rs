@@ -10,6 +10,7 @@ use rustix::io::Errno;
 use serde::Serialize;
 use trunkline_etf::Atom;
 use trunkline_proto::control_chars::{escape, is_control};
+use trunkline_proto::some_of;
 
 use super::failure::Failure;
 
@@ -108,13 +109,9 @@ pub(crate) fn escaped_lines(lines: impl IntoIterator<Item = impl AsRef<str>>) ->
 
 /// `a, b, c`, `a, b and 7 more`, or `none`.
 pub(crate) fn list(items: impl IntoIterator<Item = impl Display>) -> String {
-    let mut items = items.into_iter().fuse();
-    let first = items.by_ref().take(LISTED).map(|item| item.to_string());
-    let first = first.collect::<Vec<_>>().join(", ");
-    match items.count() {
-        0 if first.is_empty() => "none".to_owned(),
-        0 => first,
-        more => format!("{first} and {more} more"),
+    match some_of(LISTED, items) {
+        none if none.is_empty() => "none".to_owned(),
+        some => some,
     }
 }
 

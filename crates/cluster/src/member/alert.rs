@@ -1,6 +1,6 @@
 //! What a member reports about paths and names, in the form `what · where · what to do`.
 
-use trunkline_proto::{NodeName, Reason};
+use trunkline_proto::{NodeName, Reason, some_of};
 use trunkline_reconcile::healing::{Hold, Path};
 
 /// At most this many paths are named. The status has all of them.
@@ -75,10 +75,5 @@ impl Alert {
 }
 
 fn list(paths: &[Path]) -> String {
-    let shown: Vec<_> = paths.iter().take(SHOWN).map(ToString::to_string).collect();
-    let shown = shown.join(", ");
-    match paths.len().saturating_sub(SHOWN) {
-        0 => shown,
-        more => format!("{shown}, and {more} more pairs"),
-    }
+    some_of(SHOWN, paths)
 }

@@ -9,7 +9,7 @@ use std::time::Duration;
 use tokio_util::sync::CancellationToken;
 use trunkline_node::epmd::client::{QueryError, names};
 use trunkline_node::epmd::server::Server;
-use trunkline_proto::NodeName;
+use trunkline_proto::{NodeName, some_of};
 use trunkline_reconcile::is_helper;
 
 use trunkline_cluster::lock;
@@ -124,10 +124,7 @@ fn other_nodes(server: &Server) -> Vec<String> {
 }
 
 fn list(nodes: &[String]) -> String {
-    match nodes.split_at_checked(MAX_NAMED) {
-        Some((named, rest @ [_, ..])) => format!("{} and {} more", named.join(", "), rest.len()),
-        _ => nodes.join(", "),
-    }
+    some_of(MAX_NAMED, nodes)
 }
 
 async fn start_if_missing(port: u16) -> Option<Server> {

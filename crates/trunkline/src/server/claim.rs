@@ -4,6 +4,7 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 use trunkline_etf::{Pid, Term};
 use trunkline_node::global::{Global, GlobalError};
+use trunkline_proto::some_of;
 use trunkline_reconcile::standing::{Claims, Singleton};
 
 use super::meeting::{Deadlines, FIRST_ROUND_LIMIT, Name, Peers, meet, until};
@@ -130,7 +131,7 @@ fn warn_of_failing_checks(peers: &dyn Peers, name: &Term) {
     let failing = match &peers.failing_their_check()[..] {
         [] => return,
         [only] => format!("{only} fails"),
-        [first, more @ ..] => format!("{first} and {} more fail", more.len()),
+        many => format!("{} fail", some_of(1, many)),
     };
     tracing::warn!(
         "a singleton may start twice: {failing} the health_check, and may run it already · {name} · \

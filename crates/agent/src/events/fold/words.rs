@@ -1,6 +1,7 @@
 //! Lists, counts and times in sentences.
 
 use std::collections::BTreeSet;
+use trunkline_proto::some_of;
 
 use crate::events::record::{Kind, Record, UNFINISHED};
 use crate::status::duration;
@@ -15,10 +16,7 @@ pub(super) fn nodes<'a>(names: impl IntoIterator<Item = &'a str>) -> String {
         [] => String::new(),
         [only] => (*only).to_owned(),
         [first @ .., last] if names.len() <= NAMED => format!("{} and {last}", first.join(", ")),
-        _ => {
-            let (first, more) = names.split_at(NAMED - 1);
-            format!("{} and {} more nodes", first.join(", "), more.len())
-        }
+        _ => format!("{} nodes", some_of(NAMED - 1, names)),
     }
 }
 

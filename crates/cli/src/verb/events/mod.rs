@@ -11,7 +11,7 @@ use std::time::{Duration, SystemTime};
 use serde::Serialize;
 use trunkline_agent::events::{Deploys, Event, Incident, Merged, Stored, now_ms};
 use trunkline_agent::status::{duration, millis};
-use trunkline_proto::NodeName;
+use trunkline_proto::{NodeName, some_of};
 
 use self::reader::Reader;
 use crate::console::failure::Failure;
@@ -159,7 +159,7 @@ fn print(merged: &Merged, files: &[Stored], args: &Args, from_ms: u64) -> Result
     if incomplete.len() > 0 {
         notes.push(format!(
             "older events are left out: {}",
-            list(incomplete.collect())
+            some_of(MAX_NAMED, incomplete)
         ));
     }
     output::text(&(lines.concat() + &output::escaped_lines(notes)))
@@ -195,15 +195,8 @@ fn unasked(merged: &Merged) -> Vec<String> {
             .or_default()
             .push(node.as_str());
     }
-    let line = |(why, nodes)| format!("not asked ({why}): {}", list(nodes));
+    let line = |(why, nodes)| format!("not asked ({why}): {}", some_of(MAX_NAMED, nodes));
     by_reason.into_iter().map(line).collect()
-}
-
-fn list(nodes: Vec<&str>) -> String {
-    match nodes.split_at_checked(MAX_NAMED) {
-        Some((named, more @ [_, ..])) => format!("{} and {} more", named.join(", "), more.len()),
-        _ => nodes.join(", "),
-    }
 }
 
 /// Puts the time before each line, and the date above the first line of a day.

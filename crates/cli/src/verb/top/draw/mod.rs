@@ -7,6 +7,7 @@ use ratatui::style::Stylize as _;
 use ratatui::text::Line;
 use ratatui::widgets::Paragraph;
 use trunkline_cluster::health::LinkState;
+use trunkline_proto::some_of;
 
 use super::processes::Order;
 use super::text::{Lines, Tone, height, line, rule, span};
@@ -204,20 +205,14 @@ fn first_kept_out(cluster: &Cluster) -> Option<Line<'static>> {
 }
 
 fn first_overload(cluster: &Cluster) -> Option<Line<'static>> {
-    let mut all = table::overloads(cluster);
-    let first = all.next()?;
-    Some(Tone::Bad.line(&match all.count() {
-        0 => format!("! {first}"),
-        more => format!("! {first}, and {more} more"),
-    }))
+    let first = some_of(1, table::overloads(cluster));
+    (!first.is_empty()).then(|| Tone::Bad.line(&format!("! {first}")))
 }
 
 fn worst_link(bad: Vec<(&str, &str, LinkState)>) -> Option<Line<'static>> {
     let (from, to, state) = bad.iter().max_by_key(|(.., state)| *state)?;
-    let mut text = format!("{} {}: {from} -> {to}", state.sign(), state.as_str());
-    if bad.len() > 1 {
-        text.push_str(&format!(", and {} more", bad.len() - 1));
-    }
+    let worst = format!("{} {}: {from} -> {to}", state.sign(), state.as_str());
+    let text = some_of(1, bad.iter().map(|_| &worst));
     Some(Tone::from(*state).line(&text))
 }
 
