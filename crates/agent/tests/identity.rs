@@ -58,6 +58,7 @@ impl Host {
             path: &path,
             argv,
             release,
+            may_choose_cookie: false,
         })
         .await
     }

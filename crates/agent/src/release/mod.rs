@@ -158,6 +158,8 @@ pub struct Launch<'a> {
     pub argv: &'a [OsString],
     /// The release that it belongs to.
     pub release: Option<&'a Release>,
+    /// Whether the user's own code may give the node of a relx release its cookie.
+    pub may_choose_cookie: bool,
 }
 
 /// A `-name` or `-sname` flag.
@@ -274,17 +276,22 @@ impl Launch<'_> {
         names.any(|name| !name.contains("RELEASE_NODE"))
     }
 
-    /// Whether the node takes its cookie from the user's file, although it is started by a script: a
-    /// Gleam shipment or a relx release without `-setcookie`.
+    /// Whether the node is known to take its cookie from the user's file, although it is started by a
+    /// script: a Gleam shipment or a relx release without `-setcookie`.
     pub fn script_reads_user_cookie(self, env: &Env) -> bool {
         if let Some(shipment) = gleam::Shipment::of(self) {
             return !shipment.sets_cookie;
         }
+        let Some(release) = self.release.filter(|it| it.is_relx()) else {
+            return false;
+        };
+        // The script of relx prefers a `vm.args` in the release's root.
+        let in_root = (String::new(), vm_args(&release.root.join("vm.args")));
+        let flags = self.flags(env).with_text(in_root);
         // Another file with flags may have the cookie.
-        let has_none = |flags: ErlFlags| flags.each(&["-setcookie", "-args_file"]).is_empty();
-        self.release.is_some_and(Release::is_relx)
+        flags.each(&["-setcookie", "-args_file"]).is_empty()
             && env.get("VMARGS_PATH").is_none()
-            && has_none(self.flags(env))
+            && !self.may_choose_cookie
     }
 
     /// Whether the program is `iex`, `erl` or the like.

@@ -1,7 +1,7 @@
 //! `exec` and `env` recognise a relx release and a shipment of Gleam.
 
 use std::fs;
-use std::os::unix::fs::MetadataExt as _;
+use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
 use std::process::Command;
 
 use crate::support::host::{Host, SECRET};
@@ -15,7 +15,7 @@ fn relx(host: &Host, vm_args: &str) -> String {
     host.script("app/releases/start_erl.data", "13.1.5 0.1.0\n");
     host.script("app/releases/0.1.0/vm.args.src", vm_args);
     host.script("app/bin/nodetool", "");
-    let script = "#!/bin/sh\necho \"$1 <$ERL_AFLAGS> <$RELX_REPLACE_OS_VARS>\"\n";
+    let script = "#!/bin/sh\nrelx_get_nodename() { :; }\necho \"$1 <$ERL_AFLAGS> <$RELX_REPLACE_OS_VARS>\"\n";
     let path = host.script("app/bin/my_app", script);
     path.to_str().unwrap().to_owned()
 }
@@ -100,6 +100,83 @@ fn relx_is_not_started_with_another_cookie_in_the_users_own_file() {
     stderr: trunkline: the release reads this file, which has another cookie than RELEASE_COOKIE · DIR/.erlang.cookie · delete that file; if its cookie is the right one, put that into RELEASE_COOKIE
     ");
     assert!(seen(SECRET).contains("stdout: foreground"));
+}
+
+#[test]
+fn script_of_a_relx_release_that_gives_a_cookie_gets_no_file_and_no_refusal() {
+    let guides = ": trunkline env --with-cookie\nexport RELX_COOKIE=\"$RELEASE_COOKIE\"\n";
+    let links = format!("{guides}ln -sf secret ~/.erlang.cookie\n");
+    let calls = "app/bin/my_app foreground\n";
+    let flags = format!("export ERL_FLAGS=\"-setcookie $RELEASE_COOKIE\"\n{calls}");
+    let checks = format!(": ${{RELEASE_COOKIE:?set the cookie}}\n{calls}");
+    for (script, text, cmd, gets_file, is_refused) in [
+        ("app/bin/start", guides, "app/bin/start", true, true),
+        (
+            "unused",
+            "",
+            "env A=1&2 app/bin/my_app foreground",
+            true,
+            false,
+        ),
+        ("entry", calls, "./entry", true, false),
+        (
+            "entry",
+            "\"$@\"\n",
+            "./entry app/bin/my_app foreground",
+            true,
+            false,
+        ),
+        ("app/bin/start", &links, "app/bin/start", false, false),
+        ("entry", &flags, "./entry", false, false),
+        ("entry", &checks, "./entry", true, false),
+        (
+            "app/vm.args",
+            "-setcookie a\n",
+            "app/bin/my_app foreground",
+            false,
+            false,
+        ),
+    ] {
+        let host = Host::new();
+        relx(&host, "-name ${RELEASE_NODE}\n");
+        host.script("app/releases/0.1.0/my_app.rel", "");
+        host.script(script, &format!("#!/bin/sh\n{text}"));
+        let start = |cookie: &str| {
+            let mut command = host.exec("", &Vec::from_iter(cmd.split(' ')));
+            command.current_dir(host.dir.path());
+            host.seen(
+                command
+                    .env("HOME", host.dir.path())
+                    .env("RELEASE_COOKIE", cookie),
+            )
+        };
+        let file = host.path(".erlang.cookie");
+        let seen = start(SECRET);
+        assert_eq!(file.is_file(), gets_file, "{cmd}: {text}: {seen}");
+
+        fs::remove_file(&file).ok();
+        fs::write(&file, SECRET).unwrap();
+        let seen = start("aNewOne-QWERTZUIOPASDF");
+        assert_eq!(
+            !seen.starts_with("exit 0"),
+            is_refused,
+            "{cmd}: {text}: {seen}"
+        );
+    }
+}
+
+#[test]
+fn own_cookie_file_is_closed_to_the_group_again() {
+    let host = Host::new();
+    let file = host.path(".erlang.cookie");
+    let mut command = host.exec("", &[&relx(&host, "-name ${RELEASE_NODE}\n"), "foreground"]);
+    host.seen(command.env("HOME", host.dir.path()));
+    fs::set_permissions(&file, fs::Permissions::from_mode(0o660)).unwrap();
+    assert_eq!(
+        host.seen(&mut command),
+        "exit 0\nstdout: foreground <> <>\n"
+    );
+    assert_eq!(fs::metadata(&file).unwrap().mode() & 0o777, 0o600);
 }
 
 #[test]
