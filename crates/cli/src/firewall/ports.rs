@@ -10,7 +10,6 @@ use trunkline_agent::{AgentConfig, identity};
 use trunkline_discovery::Env;
 use trunkline_node::epmd::client;
 
-use super::join;
 use crate::console::failure::Failure;
 
 const EPMD_TIMEOUT: Duration = Duration::from_secs(5);
@@ -27,13 +26,30 @@ pub(crate) struct PortRange {
 }
 
 impl PortRange {
-    /// Reads a port or a range as nft or ufw prints it. nft joins adjacent ports, also below 1024.
-    pub(super) fn of_rule(word: &str) -> Option<Self> {
-        let (first, last) = word.split_once(['-', ':']).unwrap_or((word, word));
-        Some(Self {
-            first: first.parse().ok()?,
-            last: last.parse().ok()?,
-        })
+    /// Reads ports and ranges as nft or ufw prints them. nft joins adjacent ports, also below 1024.
+    pub(super) fn of_rule(text: &str) -> Vec<Self> {
+        let range = |word: &str| {
+            let (first, last) = word.split_once(['-', ':']).unwrap_or((word, word));
+            Some(Self {
+                first: first.parse().ok()?,
+                last: last.parse().ok()?,
+            })
+        };
+        text.split([' ', ',', '/']).filter_map(range).collect()
+    }
+
+    /// Adjacent ranges stay apart, so that a rule that loses no port keeps its text.
+    pub(super) fn without(ranges: &[Self], is_left_out: impl Fn(u16) -> bool) -> Vec<Self> {
+        let mut rest = Vec::<Self>::new();
+        for range in ranges {
+            for port in (range.first..=range.last).filter(|port| !is_left_out(*port)) {
+                match rest.last_mut() {
+                    Some(it) if port > range.first && it.last == port - 1 => it.last = port,
+                    _ => rest.push(port.into()),
+                }
+            }
+        }
+        rest
     }
 
     pub(super) fn overlaps(self, others: &[Self]) -> bool {
@@ -156,26 +172,22 @@ pub(super) async fn find(
     Ok(ports)
 }
 
-/// Why rules for `wanted` must not replace those for `covered`: a port may be that of another
-/// release, which need not run now.
-pub(super) fn refuse_uncovering(covered: &[PortRange], wanted: &[PortRange]) -> Option<String> {
-    let uncovered = (1..=u16::MAX).map(PortRange::from);
-    let uncovered = uncovered.filter(|it| it.overlaps(covered) && !it.overlaps(wanted));
-    let mut ranges = Vec::<PortRange>::new();
-    for port in uncovered {
-        match ranges.last_mut() {
-            Some(range) if range.last + 1 == port.first => range.last = port.last,
-            _ => ranges.push(port),
-        }
+/// The ports of this run.
+pub(super) struct Wanted<'a> {
+    pub(super) ports: &'a [PortRange],
+    pub(super) epmd: u16,
+}
+
+impl Wanted<'_> {
+    /// The ports for which a rule of an earlier run stays, if any. `earlier` has them as nft or ufw
+    /// prints them. A port that this run lacks may be that of another release, which need not run
+    /// now. The peers of that release need EPMD too.
+    pub(super) fn kept(&self, earlier: &str) -> Option<Vec<PortRange>> {
+        let earlier = PortRange::of_rule(earlier);
+        let is_own = |port| PortRange::from(port).overlaps(self.ports);
+        let has_others = !PortRange::without(&earlier, is_own).is_empty();
+        has_others.then(|| PortRange::without(&earlier, |port| is_own(port) && port != self.epmd))
     }
-    (!ranges.is_empty()).then(|| {
-        format!(
-            "the new rules would uncover TCP {} · if that belongs to another release, \
-             add --port {} and --allow with its peers; if not, run --remove --apply first",
-            join(&ranges, ", "),
-            join(&ranges, ",")
-        )
-    })
 }
 
 /// The ports that listen beyond loopback, as `22/tcp`, without those of the cluster.

@@ -19,8 +19,8 @@ pub(crate) struct Args {
     /// The firewall to write rules for
     #[arg(value_enum)]
     backend: Backend,
-    /// Change the firewall. For nftables and ufw this replaces the rules of the last run, so one
-    /// run must cover all releases on this host: add the others with --port and --allow
+    /// Change the firewall. For nftables and ufw this replaces the rules for these ports, and keeps
+    /// those for other ports
     /// [default: a dry run, which prints the rules]
     #[arg(long)]
     apply: bool,

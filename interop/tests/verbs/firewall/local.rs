@@ -97,7 +97,7 @@ fn admits_members_only(
     let (member, outsider) = (lab.host(2)?, lab.host(3)?);
     let node = |host: &Host| Otp::on(host, &format!("a@{}", host.private()), COOKIE, &[]);
     let (own, peer) = (node(host)?, node(&member)?);
-    let _listeners = [22, 80, 9375]
+    let _listeners = [22, 80, 9375, 9385]
         .into_iter()
         .map(|port| host.listen((Ipv6Addr::UNSPECIFIED, port)))
         .collect::<Result<Vec<_>>>()?;
@@ -145,29 +145,46 @@ fn admits_members_only(
     }
     assert_eq!(rules()?, applied);
 
-    // A run for a second release must keep the port of the first one covered.
+    // A second release has other peers. The first one's ports keep theirs.
+    list(host, &outsider)?;
+    let second = format!("{backend} --port 9381-9390 --apply");
+    firewall(host, 0, &second)?;
+    let keeps_both_apart = || {
+        expect(&member, host, &CLUSTER, true)?;
+        expect(&member, host, &[9385], false)?;
+        expect(&outsider, host, &[4369, 9385], true)?;
+        expect(&outsider, host, &[9375], false)
+    };
+    keeps_both_apart()?;
+    assert!(firewall(host, 0, &second)?.out.starts_with("unchanged"));
     list(host, &member)?;
-    let second = format!("{backend} --port 9381-9390");
-    for (code, flag) in [(0, ""), (1, " --apply")] {
-        let said = firewall(host, code, &format!("{second}{flag}"))?;
-        let is_named = said.err.contains("--port 9370-9380 ");
-        ensure!(is_named, "{said:?}");
-    }
-    assert_eq!(rules()?, applied);
-    firewall(host, 0, &format!("{second} --port 9370-9380 --apply"))?;
-    expect(&outsider, host, &CLUSTER, false)?;
+    firewall(host, 0, &apply)?;
+    keeps_both_apart()?;
 
-    // The second release is stopped, so nothing listens in its range.
-    let said = firewall(host, 1, &apply)?;
-    ensure!(said.err.contains("uncover TCP 9381-9390 "), "{said:?}");
+    // The node restarts with another random port. The next run covers both.
+    drop(own);
+    let own = wait::until("the node restarts", PATIENCE, || {
+        Otp::on(host, "a@10.20.0.1", COOKIE, &[]).ok()
+    });
+    let ping = || {
+        peer.eval(&format!("pong = net_adm:ping('{}')", own.name()))
+            .ok()
+    };
+    let port = own.eval("element(2, erl_epmd:port_please(a, {127,0,0,1}))")?;
+    let _earlier = host.listen((Ipv6Addr::UNSPECIFIED, live))?;
+    firewall(host, 0, &apply)?;
+    expect(&outsider, host, &[port.parse()?, live], false)?;
+    wait::until("the member connects again", PATIENCE, ping);
 
     // The members change. The existing link stays.
     list(host, &outsider)?;
-    let more = "--port 9381-9390 --allow 10.21.0.0/24,10.21.0.7";
+    let more = "--allow 10.21.0.0/24,10.21.0.7";
     firewall(host, 0, &format!("{apply} {more}"))?;
     expect(&outsider, host, &CLUSTER, true)?;
-    expect(&member, host, &CLUSTER, false)?;
+    expect(&member, host, &[9375], false)?;
     assert!(ping().is_some());
+    firewall(host, 0, &second)?;
+    assert!(firewall(host, 0, &second)?.out.starts_with("unchanged"));
 
     firewall(host, 0, &format!("{backend} --remove --apply"))?;
     assert_eq!(rules()?, original);
