@@ -30,8 +30,8 @@ pub const fn is_on_fly(ip: IpAddr) -> bool {
 /// The part before the `@` of the node that runs in place of `peer`, if `reason` shows another
 /// image.
 ///
-/// Nodes on Fly are called `<app>-<release>`. Both parts may contain a `-`, so only the first word
-/// is compared. `<app>` beside `<app>-<release>` is a wrong basename, which no deploy ends.
+/// Nodes on Fly are called `<app>-<release>`, or `<app>` after the deploy that takes the image out of
+/// the name. Both parts may contain a `-`, so only the first word is compared.
 pub fn find<'a>(peer: &NodeName, reason: &'a Reason) -> Option<&'a str> {
     let Reason::NotRegistered {
         alive, registered, ..
@@ -39,24 +39,9 @@ pub fn find<'a>(peer: &NodeName, reason: &'a Reason) -> Option<&'a str> {
     else {
         return None;
     };
-    let app = first_word(alive).filter(|_| peer.ip().is_some_and(is_on_fly))?;
     let mut names = registered.iter().map(String::as_str);
-    let is_other = |name: &str| !extends(name, alive) && !extends(alive, name);
-    names.find(|name| first_word(name) == Some(app) && is_other(name))
-}
-
-/// Whether `peer` is called `<app>`, and its Fly Machine runs `<app>-<release>`.
-pub(crate) fn lacks_release(peer: &NodeName, reason: &Reason) -> bool {
-    let Reason::NotRegistered {
-        alive, registered, ..
-    } = reason
-    else {
-        return false;
-    };
-    let mut names = registered.iter().map(String::as_str);
-    peer.ip().is_some_and(is_on_fly)
-        && !involves_runner(reason)
-        && names.any(|name| name != alive && extends(name, alive))
+    let other = names.find(|name| first_word(name) == first_word(alive));
+    other.filter(|_| peer.ip().is_some_and(is_on_fly))
 }
 
 /// Whether `peer` only stands for a machine whose node has another name, and is not kept apart:
@@ -88,14 +73,8 @@ fn is_runner(alive: &str) -> bool {
     id.len() == 20 && id.bytes().all(|byte| byte.is_ascii_hexdigit())
 }
 
-/// Whether `long` is `short`, or `short` with further words.
-fn extends(long: &str, short: &str) -> bool {
-    let rest = long.strip_prefix(short);
-    rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('-'))
-}
-
-fn first_word(alive: &str) -> Option<&str> {
-    alive.split_once('-').map(|(first, _)| first)
+fn first_word(alive: &str) -> &str {
+    alive.split_once('-').map_or(alive, |(first, _)| first)
 }
 
 #[cfg(test)]
@@ -140,11 +119,11 @@ mod tests {
                 Some("my-app-v1-2-9"),
             ),
             ("hello-01J@fdaa::2", "", None),
-            ("hello-01J@fdaa::2", "hello", None),
+            ("hello-01J@fdaa::2", "hello", Some("hello")),
             ("hello-01J@fdaa::2", "rem-1a2b-hello-01J, jobs-01H", None),
-            ("hello@fdaa::2", "hello-01H", None),
-            ("my-app@fdaa::2", "my-app-01H", None),
-            ("my-app-01J@fdaa::2", "my-app", None),
+            ("hello@fdaa::2", "hello-01H", Some("hello-01H")),
+            ("hello@fdaa::2", "hellos-01H", None),
+            ("my-app@fdaa::2", "my-app-01H", Some("my-app-01H")),
             ("web-1@10.0.0.2", "web-2", None),
             ("web-1@2001:db8::2", "web-2", None),
         ] {

@@ -70,28 +70,26 @@ fn only_a_name_of_one_machine_without_the_tag_is_a_lasting_fault() {
 }
 
 #[test]
-fn basename_without_the_image_on_fly_gets_the_advice_to_learn() {
-    for (peer, registered, offers) in [
-        ("shop@fdaa::2", "shop-01H", true),
-        ("my-shop@fdaa::2", "rem-1a2b-my-shop, my-shop-01H", true),
-        ("shop@fdaa::2", "", false),
-        ("shop@fdaa::2", "shopping-01H", false),
-        ("shop@fdaa::2", "shop-flame-0123456789abcdef0123", false),
-        ("shop@10.0.0.2", "shop-01H", false),
+fn name_without_the_image_beside_one_with_it_is_a_deploy_and_gets_no_advice_to_learn() {
+    for (ours, theirs, code, says) in [
+        ("shop", "shop-01H", "other_image", "runs another image"),
+        (
+            "my-shop",
+            "rem-1a2b-my-shop, my-shop-01H",
+            "other_image",
+            "runs another image",
+        ),
+        ("shop-01J", "shop", "other_image", "runs another image"),
+        ("shop", "shop-worker", "other_image", "has another name"),
+        ("shop", "shop-01J", "not_registered", "only shop-01J"),
     ] {
-        let peer: NodeName = peer.parse().unwrap();
-        let reason = Reason::NotRegistered {
-            alive: peer.alive().into(),
-            registered: registered.split_terminator(", ").map(Into::into).collect(),
-            more: 0,
-        };
-        let advice = Host::default().advice(&peer, &reason);
-        assert_eq!(advice.is_some(), offers, "{peer}: {registered}");
-        if let Some(advice) = advice {
-            assert_eq!((advice.code, advice.is_lasting), ("not_registered", true));
-            let cure = advice.cure;
-            assert!(cure.contains("set node_basename = \"learn\""), "{cure}");
-        }
+        let advice = on_fly(Some("01J"), ours, theirs);
+        assert_eq!(
+            (advice.code, advice.is_lasting),
+            (code, code == "not_registered")
+        );
+        assert!(advice.text.contains(says), "{ours}: {advice:?}");
+        assert!(advice.cure.ends_with("shop@ on all of them"), "{advice:?}");
     }
 }
 

@@ -86,6 +86,40 @@ fn machines_with_another_image_are_one_line_in_the_log_status_and_doctor() {
     until_said(&agent, "alarm over (two_images)");
 }
 
+#[test]
+fn first_machine_without_the_image_in_its_name_passes_the_check_after_a_deploy() {
+    let mut site = Site::new("internal", Vec::new());
+    let hosts = [1, 2].map(|n| site.host(n));
+    let records = hosts
+        .iter()
+        .map(|it| Record::address("hello.internal", it.fly6()));
+    site.server.serve("internal", records.collect()).unwrap();
+    let nodes = Vec::from_iter(
+        hosts
+            .iter()
+            .zip(["hello", "hello-01H"])
+            .map(|(host, alive)| {
+                let name = format!("{alive}@{}", host.fly6());
+                Otp::on(host, &name, COOKIE, &["-proto_dist", "inet6_tcp"]).unwrap()
+            }),
+    );
+    let vars = [
+        ("FLY_APP_NAME", "hello"),
+        ("FLY_IMAGE_REF", "registry.fly.io/hello:deployment-01J"),
+        ("RELEASE_NODE", nodes[0].name()),
+    ];
+
+    let agent = start(&hosts[0], &["run"], &vars);
+    until_said(&agent, APART);
+    for args in [&["wait", "--first-round"][..], &["doctor"], &["status"]] {
+        let said = Said::of(&mut trunkline(&hosts[0], args, &vars)).unwrap();
+        let names_image = args[0] == "wait" || said.out.contains("runs another image");
+        let is_wrong = said.out.contains("learn") || said.out.contains("not_registered");
+        assert!(said.code == 0 && names_image && !is_wrong, "{said:?}");
+    }
+    assert_eq!(agent.count("WARN", "hello"), 0, "{}", agent.output());
+}
+
 /// The third machine is of a process group without a node.
 #[test]
 fn machine_id_in_the_name_is_a_fault_in_the_log_status_and_doctor() {
