@@ -11,7 +11,7 @@ defmodule Trunkline.Singleton.Alarm do
   @doc "Raises the alarm, or only notes the latest failure if `alarm` is raised."
   @spec set(t() | nil, term(), String.t()) :: t()
   def set(alarm, id, what) do
-    subject = Reason.outline(id)
+    subject = Reason.subject(id)
     text = "the singleton #{subject} #{what}"
     {table, _event} = alarm = alarm || new(%{code: "singleton_fails", text: Log.printable(text), subject: subject})
     :ets.insert(table, {:text, text})
