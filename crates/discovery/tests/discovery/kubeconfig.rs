@@ -229,7 +229,9 @@ async fn files_of_kubectl_are_merged() {
     let server = only_for("sesame").await;
     let folder = tempfile::tempdir().unwrap();
     let (first, second) = (folder.path().join("first"), folder.path().join("second"));
-    fs::write(&first, "users:\n- name: u\n  user: {token: sesame}\n").unwrap();
+    let unused = "clusters:\n- name: unused\n  cluster: {}\n";
+    let users = "users:\n- name: u\n  user: {token: sesame}\n";
+    fs::write(&first, format!("{unused}{users}")).unwrap();
     write(
         &second,
         &format!("server: '{}'", server.url()),
@@ -284,6 +286,15 @@ async fn odd_files_are_refused_without_their_secrets() {
             ),
             "there is no client certificate in PEM form",
         ),
+        (
+            with(
+                server,
+                r#"client-key-data: "aa\naa\r\n", client-certificate-data: aaaa"#,
+            ),
+            "there is no client certificate in PEM form",
+        ),
+        (with("", "token: hush"), "server: "),
+        ("a: &a hush\nb: *a".into(), "kubectl config view --raw"),
         (with(server, "as-groups: [dev]"), "need as"),
         (
             with(&format!("{server}, proxy-url: 'ftp://me:hush@p'"), ""),
