@@ -5,8 +5,8 @@ use std::fs;
 
 use anyhow::Result;
 use trunkline_interop::fleet::{Fleet, Naming, Settings};
-use trunkline_interop::process::run;
-use trunkline_interop::wait;
+use trunkline_interop::process::{Process, run};
+use trunkline_interop::{wait, workspace};
 
 use crate::release_hello::{Built, COOKIE, PATIENCE, Project, block};
 
@@ -41,9 +41,16 @@ fn guide_gives_a_cluster_with_the_release_step() -> Result<()> {
     project.replace_child(&block(GUIDE, "{Trunkline, topologies:"));
     project.append("config/runtime.exs", &block(GUIDE, "# config/runtime.exs"));
     project.write("rel/vm.args.eex", &block(GUIDE, "-kernel "));
-    project.write("rel/env.sh.eex", "#!/bin/sh\n");
+    project.write("rel/env.sh.eex", &block(GUIDE, "ERL_EPMD_ADDRESS="));
 
-    form_a_cluster(&fleet, &project.build("built"));
+    let _nodes = form_a_cluster(&fleet, &project.build("built"));
+    let mut doctor = fleet.member(1).host.command(workspace::trunkline());
+    doctor.args(["doctor", "--all", "--timeout=60s"]);
+    let said = run(doctor.envs([COOKIE]))?;
+    assert!(
+        said.contains("no EPMD or member listens on a public address"),
+        "{said}"
+    );
     Ok(())
 }
 
@@ -67,7 +74,7 @@ fn droplets() -> Result<Fleet> {
     Ok(fleet)
 }
 
-fn form_a_cluster(fleet: &Fleet, built: &Built) {
+fn form_a_cluster(fleet: &Fleet, built: &Built) -> [Process; 2] {
     let mut nodes = [1, 2].map(|n| {
         let app = built.install(&fleet.member(n).host);
         let command = |script| {
@@ -89,4 +96,5 @@ fn form_a_cluster(fleet: &Fleet, built: &Built) {
             process.output()
         );
     }
+    nodes.map(|(process, _)| process)
 }
