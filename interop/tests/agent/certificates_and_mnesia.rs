@@ -263,6 +263,12 @@ fn doctor_names_separate_databases_until_they_are_joined() -> Result<()> {
         "{{ok, [_]}} = mnesia:change_config(extra_db_nodes, ['{}'])",
         name(1)
     );
+    says('✓', "with all of its db_nodes");
+    for (node, table) in nodes.iter().zip(["a", "b", "c"]) {
+        node.eval(&format!(
+            "{{atomic, ok}} = mnesia:create_table({table}, [])"
+        ))?;
+    }
     says(
         '!',
         "3 separate databases, which share no table: [app@10.20.0.1], [app@10.20.0.2], [app@10.20.0.3]",

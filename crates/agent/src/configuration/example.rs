@@ -107,7 +107,6 @@ fn document(out: &mut String, field: &Field) {
 }
 
 fn set(out: &mut String, field: &Field, off: &str) {
-    // A key that isn't built yet has neither.
     if let Some(value) = field.default.or(field.example) {
         line(out, format_args!("{off}{} = {value}", field.name));
     }

@@ -359,7 +359,7 @@ fn options_of_libcluster_are_explained() {
     ];
     let cases: Vec<_> = cases.iter().map(String::as_str).collect();
     assert_snapshot!(mistakes(&cases), @r#"
-    the strategy "Cluster.Strategy.Rancher" is not built yet · trunkline.toml:2 [topologies.web] · use dns on the service's name
+    the strategy "Cluster.Strategy.Rancher" is not supported · trunkline.toml:2 [topologies.web] · use dns on the service's name
     strategy = "gosip" is not allowed · trunkline.toml:2 [topologies.web] · did you mean "gossip"?
     config is not supported: its keys belong in the topology itself · trunkline.toml:3 [topologies.web] · move them up, beside strategy
     connect is not supported: the node connects by its own net_kernel · trunkline.toml:4 [topologies.web] · remove it

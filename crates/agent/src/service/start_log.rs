@@ -5,7 +5,7 @@ use std::io;
 
 use tokio::net::TcpListener;
 use trunkline_discovery::platform::Env;
-use trunkline_discovery::strategies::{Names, Topology};
+use trunkline_discovery::strategies::Topology;
 
 use crate::configuration::AgentConfig;
 use crate::configuration::node::{PORT_VARIABLE, port_in_variable};
@@ -48,7 +48,6 @@ pub(crate) fn log_start(
     if let Some(admin) = admin {
         log_admin(admin);
     }
-    warn_of_unknown_name(&names, identity);
 }
 
 /// Logs the admin address.
@@ -56,20 +55,6 @@ pub(crate) fn log_admin(admin: &TcpListener) {
     if let Ok(addr) = admin.local_addr() {
         tracing::info!("status at http://{addr}/api/v1/status");
     }
-}
-
-/// Peers that look for other names never dial our node. It dials them all the same.
-fn warn_of_unknown_name(names: &[Names], identity: &Identity) {
-    let node = &identity.node;
-    if names.iter().any(|names| names.may_find(node)) {
-        return;
-    }
-    let wanted: Vec<_> = names.iter().map(Names::to_string).collect();
-    tracing::warn!(
-        "this node's name matches no topology; they look for {} · {node} · rename the node ([node] name, --name), or \
-         correct the topology",
-        wanted.join(", ")
-    );
 }
 
 /// The agent goes on without a socket: a release must not fail because its root is read-only.

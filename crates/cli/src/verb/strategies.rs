@@ -122,7 +122,7 @@ fn options(row: &Strategy) -> impl Iterator<Item = &'static Field> {
 pub(super) fn named(name: &str) -> Result<&'static Strategy, Failure> {
     find(name).ok_or_else(|| {
         if let Some(instead) = instead(name) {
-            let what = format!("the strategy '{name}' is not built yet");
+            let what = format!("the strategy '{name}' is not supported");
             return Failure::usage(what, "NAME", instead);
         }
         let cure = match nearest_strategy(name) {

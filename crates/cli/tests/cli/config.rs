@@ -353,7 +353,7 @@ fn mistakes_in_a_topology_of_libcluster_have_one_line_each() {
                 config = { query = 'app.internal', polling_intervall = 5000 }\n";
     assert_snapshot!(check(text), @r#"
     exit 2
-    stderr: trunkline: the strategy "Cluster.Strategy.Rancher" is not built yet · trunkline.toml:2 [topologies.web] · use dns on the service's name
+    stderr: trunkline: the strategy "Cluster.Strategy.Rancher" is not supported · trunkline.toml:2 [topologies.web] · use dns on the service's name
     stderr: trunkline: unknown key polling_intervall · trunkline.toml:4 [topologies.dns] · did you mean polling_interval?
     stderr: trunkline: config is not supported: its keys belong in the topology itself · trunkline.toml:6 [topologies.dns] · move them up, beside strategy
     "#);

@@ -250,7 +250,7 @@ fn mistakes_in_the_configuration_exit_with_2() {
     exit 2
     stderr: trunkline: hosts has "app", and the @ of name@host is missing · trunkline.toml:3 [topologies.web] · expected a list of node names, ["app@10.0.0.5", …], or { env = "NAME" }
     exit 2
-    stderr: trunkline: the strategy "rancher" is not built yet · trunkline.toml:2 [topologies.web] · use dns on the service's name
+    stderr: trunkline: the strategy "rancher" is not supported · trunkline.toml:2 [topologies.web] · use dns on the service's name
     exit 2
     stderr: trunkline: name = "app" is not allowed · trunkline.toml:2 [node] · expected a node name, "name@host"
     exit 2

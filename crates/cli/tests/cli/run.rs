@@ -159,10 +159,11 @@ fn log_begins_with_the_names_of_both_sides() {
         &home,
         &["INFO topology list (epmd), ", " · nodes b@127.0.0.2"],
     );
-    // The peers would never find this node.
-    let warning =
-        "WARN this node's name matches no topology; they look for b@127.0.0.2 · a@127.0.0.1 · ";
-    until_logged(&home, &[warning]);
+    // A service may list only other services.
+    until_logged(&home, &["INFO status at http://"]);
+    until_logged(&home, &["not attached"]);
+    let log = fs::read_to_string(home.path().join("log")).unwrap();
+    assert!(!log.contains("rename"), "{log}");
 }
 
 #[test]

@@ -28,7 +28,10 @@ impl Unresolved {
     pub(super) fn tested(&mut self, from: &NodeName, to: &[NodeName], answer: &Term) {
         self.own
             .retain(|(node, peer)| node != from || !to.contains(peer));
-        let peer = |entry: &Term| entry.as_tuple()?.get(1)?.to_text()?.parse().ok();
+        let peer = |entry: &Term| match entry.as_tuple()? {
+            [why, peer] if why.is_atom("unresolved") => peer.to_text()?.parse().ok(),
+            _ => None,
+        };
         let entries = answer.as_list().unwrap_or_default().iter();
         // An address of the other family fails in the same way.
         let peers = entries

@@ -59,19 +59,6 @@ impl Names {
         }
     }
 
-    /// Whether the topology would find a node with this name, as far as that is known without
-    /// requests.
-    pub fn may_find(&self, node: &NodeName) -> bool {
-        if !self.sources.is_empty() {
-            return self.sources.iter().any(|source| source.may_find(node));
-        }
-        match (&self.basename, self.listed.is_empty()) {
-            (_, false) => self.lists(node),
-            (Some(Naming::Fixed(basename)), true) => basename.as_str() == node.alive(),
-            _ => true,
-        }
-    }
-
     /// Whether each source asks its hosts for their nodes' names.
     pub fn learns(&self) -> bool {
         match self.sources.is_empty() {

@@ -104,8 +104,11 @@ fn without_epmd_status_and_doctor_name_another_cookie_or_name() -> Result<()> {
 fn node_that_cannot_reach_its_published_ports_is_healthy_for_every_command() -> Result<()> {
     let lab = Lab::new()?;
     let (container, there) = (lab.host(1)?, lab.host(2)?);
-    // The name has an address that the container lacks and can't reach.
+    // The name has an address that the container lacks and can't reach. Its peer can.
     let own = Otp::on(&container, "app@10.20.0.77", COOKIE, &["+S", "1"])?;
+    let published = "table ip published { chain output { type nat hook output priority -100; \
+                     ip daddr 10.20.0.77 dnat to 10.20.0.1; }; }";
+    there.run("nft", &[published])?;
     let peer = node_on(&there, "app", "")?;
     let (place, _agent) = serve(&container, &own, &[peer.name()], "")?;
     until(&place, &["status"], |it| it.out.contains("1 of 1 peers"));

@@ -10,7 +10,7 @@ use trunkline_interop::otp::Otp;
 use trunkline_interop::verb::Said;
 use trunkline_interop::workspace;
 
-use crate::doctor::site::{COOKIE, Site, connect, node_on};
+use crate::doctor::site::{COOKIE, PATIENCE, Site, connect, node_on};
 use crate::import::{load, load_supervisor, run};
 
 /// Replaces the node's topologies by one. Its strategy dials no node.
@@ -274,6 +274,34 @@ fn lone_node_is_told_what_is_switched_off() -> Result<()> {
 
     node.eval("application:unset_env(trunkline, start), code:delete('Elixir.DNSCluster')")?;
     alone()?.says("paths", "config :trunkline has no topology");
+    Ok(())
+}
+
+/// A node has the status `starting` until its last `-eval` has returned.
+#[test]
+fn node_before_its_child_is_booting_and_not_alone() -> Result<()> {
+    let site = Site::new()?;
+    let boot = "register('Elixir.Trunkline.Application', self()), \
+        application:set_env(trunkline, start, child), io:format(\"migrating~n\"), timer:sleep(infinity)";
+    let mut command = site.server.command("erl");
+    command.args([
+        "-noinput",
+        "+S",
+        "1",
+        "-name",
+        "app@10.20.0.1",
+        "-setcookie",
+        COOKIE,
+        "-eval",
+        boot,
+    ]);
+    let node = site.server.start(command, "booting.log")?;
+    trunkline_interop::wait::until("the boot", PATIENCE, || {
+        node.output().contains("migrating").then_some(())
+    });
+
+    let checks = site.finds(&["app@10.20.0.1"], &[], &["paths/booting"])?;
+    assert!(!checks.lines_of("paths").contains("DNS_CLUSTER_QUERY"));
     Ok(())
 }
 

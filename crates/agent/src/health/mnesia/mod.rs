@@ -16,10 +16,11 @@ use trunkline_proto::NodeName;
 pub(super) use self::alarm::watch;
 use super::questions::{NAMED, some_of};
 
-/// The keys of `mnesia_gvar` behind `is_running`, `running_db_nodes` and `db_nodes`. Each clause is
-/// one lookup.
+/// The keys of `mnesia_gvar` behind `is_running`, `running_db_nodes`, `db_nodes` and `tables`. Each
+/// clause is one lookup.
 const ROWS: &str = "[{{mnesia_status, '$1'}, [], [{{mnesia_status, '$1'}}]},
     {{{current, db_nodes}, '$1'}, [], [{{running, '$1'}}]},
+    {{{schema, tables}, [schema]}, [], [{{tables, none}}]},
     {{{schema, disc_copies}, '$1'}, [], [{{db_nodes, '$1'}}]},
     {{{schema, ram_copies}, '$1'}, [], [{{db_nodes, '$1'}}]}]";
 
@@ -33,6 +34,8 @@ pub struct Database {
     members: BTreeSet<NodeName>,
     /// `running_db_nodes`
     running: BTreeSet<NodeName>,
+    /// Whether `schema` is its only table.
+    pub is_empty: bool,
 }
 
 /// Why two connected nodes that run Mnesia don't share their tables.
@@ -76,6 +79,7 @@ impl Database {
         runs.then(|| Self {
             members: values("db_nodes").flat_map(node_names).collect(),
             running: values("running").flat_map(node_names).collect(),
+            is_empty: values("tables").next().is_some(),
         })
     }
 
@@ -169,6 +173,7 @@ mod tests {
         Database {
             members: members.chars().map(name).collect(),
             running: running.chars().map(name).collect(),
+            is_empty: false,
         }
     }
 

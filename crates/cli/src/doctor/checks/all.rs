@@ -5,9 +5,9 @@ use futures_util::future::{LocalBoxFuture, join_all};
 use trunkline_proto::NodeName;
 
 use super::{
-    alarms, broken_paths, certificates, clock, contested_port, exposure, family, global,
-    global_names, links, mailboxes, member_cookies, members, mnesia, name, paths, peers, platform,
-    programs, release, settings, silent_host, singletons, sources,
+    alarms, broken_paths, certificates, clock, closed_ports, contested_port, exposure, family,
+    global, global_names, links, mailboxes, member_cookies, members, mnesia, name, paths, peers,
+    platform, programs, release, settings, silent_host, singletons, sources,
 };
 use crate::doctor::cluster::Answers;
 use crate::doctor::examination::Examination;
@@ -32,6 +32,7 @@ const CHECKS: &[Row] = &[
     Row::Beam(mailboxes::check),
     Row::Beam(clock::check),
     Row::Cluster(paths::check),
+    Row::Ask(|exam| closed_ports::check(exam).boxed_local()),
     Row::Beam(links::check),
     Row::Beam(exposure::check),
     Row::Ask(|exam| peers::check(exam).boxed_local()),

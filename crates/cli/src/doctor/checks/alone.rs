@@ -45,7 +45,7 @@ fn of_off(off: Off) -> Cause<'static> {
             "DNSCluster is off, although DNS_CLUSTER_QUERY is set on the node",
             "check that the application starts that child, and not with query: :ignore",
         ),
-        Off::Child => (
+        Off::Booting | Off::Child => (
             "no child {Trunkline, ...} has started with a query or a topology",
             "give the child a query other than :ignore; in a Phoenix project, set DNS_CLUSTER_QUERY",
         ),

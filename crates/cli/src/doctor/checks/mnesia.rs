@@ -110,10 +110,11 @@ async fn without_partition(exam: &Examination, databases: &Databases) -> Vec<Fin
     separate.into_iter().chain([finding]).collect()
 }
 
-/// The warning for databases whose `db_nodes` have no node in common.
+/// The warning for databases whose `db_nodes` have no node in common. Libraries such as Ash start a
+/// Mnesia that the application never uses, so one without a table doesn't count.
 fn separate(databases: &Databases) -> Option<Finding> {
     let mut groups: Vec<BTreeSet<&NodeName>> = Vec::new();
-    for (node, database) in running(databases) {
+    for (node, database) in running(databases).filter(|(_, it)| !it.is_empty) {
         let mut group = BTreeSet::from_iter(database.members().chain([node]));
         let overlapping = groups.extract_if(.., |other| !other.is_disjoint(&group));
         let overlapping = Vec::from_iter(overlapping.flatten());

@@ -9,6 +9,7 @@ mod balancer;
 mod broken_paths;
 mod certificates;
 mod clock;
+mod closed_ports;
 mod contested_port;
 mod exposure;
 mod family;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use trunkline_proto::NodeName;
+use trunkline_proto::{NodeName, Reason};
 
 use super::alone::{self, Cause};
 use super::broken_paths::Blocked;
@@ -14,6 +14,7 @@ use crate::doctor::facts::Facts;
 use crate::doctor::finding::{Finding, Status};
 use crate::doctor::member::Member;
 use crate::doctor::sources::broken_paths::PATHS;
+use crate::doctor::wanted::Off;
 
 const ON_THEIR_HOSTS: &str = "run the same command on their hosts; if only this check fails, discovery is not connecting them";
 
@@ -30,10 +31,23 @@ pub(super) fn check(exam: &Examination) -> Vec<Finding> {
     let mut findings = judge(cluster, exam.targets.is_one_cluster, &blocked, |node| {
         alone::cause(node, exam)
     });
+    name_boots(&mut findings, exam);
     require_listed(&mut findings, cluster, |pair| {
         blocked.has(pair) || exam.routes.has_failed(&pair[1])
     });
     findings
+}
+
+/// A node looks for no peer before its child, so it isn't alone yet.
+fn name_boots(findings: &mut Vec<Finding>, exam: &Examination) {
+    for wanted in exam.wanted.values().flatten() {
+        if matches!(wanted.off, Some(Off::Booting)) {
+            let why = Reason::Booting;
+            let cure = "wait for the children above it, as trunkline wait --first-round does";
+            findings.retain(|it| it.code != Some("alone"));
+            findings.push(PATHS.warn(why.code(), format!("{}: {why}", wanted.node), cure));
+        }
+    }
 }
 
 /// A link that an agent wants is missing by mistake, also between the nodes of one host, with

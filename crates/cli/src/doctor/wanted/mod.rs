@@ -65,6 +65,8 @@ pub(super) enum Off {
     NoQuery,
     /// `DNSCluster` has no process, although that variable is set.
     UnusedQuery,
+    /// The node boots, and has not reached its child.
+    Booting,
     /// The package waits for a child with a query or a topology.
     Child,
     /// The node had no distribution yet when the package would have started its agent.
@@ -186,6 +188,7 @@ fn off(term: &Term) -> Option<Off> {
     Some(match term.as_atom()?.as_str() {
         "no_query" => Off::NoQuery,
         "unused_query" => Off::UnusedQuery,
+        "booting" => Off::Booting,
         "child" => Off::Child,
         "late" => Off::Late,
         "disabled" => Off::Disabled,

@@ -106,7 +106,7 @@ fn problems_come_first() {
     });
 
     assert_snapshot!(text(&status(&topologies, more), PLAIN), @r#"
-    app@10.0.0.5: 2 of 6 peers connected
+    app@10.0.0.5: 2 of 6 peers connected · the source far/droplets fails
     topologies:
       far: our own node is no longer listed, but cannot leave: Mnesia runs with b@h · list it again
       old: our own node is no longer listed, and has left · list it again and it returns

@@ -144,6 +144,13 @@ fn head(
         (_, true, _) => peers_connected(peers, health, syntax),
     };
 
+    let sources = status.topologies.iter().flat_map(|it| &it.sources);
+    let failing = sources.filter(|it| it.error.is_some() && node.attached);
+    let says = match &Vec::from_iter(failing)[..] {
+        [] => says,
+        [only] => format!("{says} · the source {} fails", only.id),
+        many => format!("{says} · {} sources fail", many.len()),
+    };
     let says = health.silent_ms.map_or(says, |ms| {
         let time = duration(ms);
         format!("the node has not answered for {time}, so its links are unknown")

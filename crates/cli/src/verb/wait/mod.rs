@@ -19,7 +19,8 @@ use crate::reach::{agents, node_arg};
 use crate::runtime::block_on;
 
 #[derive(clap::Args)]
-#[command(mut_arg("timeout", |timeout| timeout.default_value("60s")))]
+// The manual tells users to allow this long for a boot.
+#[command(mut_arg("timeout", |timeout| timeout.default_value("90s")))]
 pub(crate) struct Args {
     /// How many visible nodes it must be connected to. With 0, wait only until it runs
     #[arg(long, value_name = "N", required_unless_present = "first_round")]

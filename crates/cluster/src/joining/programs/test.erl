@@ -1,5 +1,5 @@
-%% Returns the nodes of `To` that this node can open a connection to, and `{unresolved, Node}` for those without an address. Ports
-%% and addresses are found as for a dial. Each connection is closed at once.
+%% Returns the nodes of `To` that this node can open a connection to, `{unresolved, Node}` for those without an address, and
+%% `{{closed, Port}, Node}` where that port takes none. Ports and addresses are found as for a dial. Each connection is closed at once.
 (fun() ->
     Family = case init:get_argument(proto_dist) of
         {ok, [["inet6" ++ _ | _] | _]} -> inet6;
@@ -16,12 +16,12 @@
             {ok, Address} -> {port, Found, _} = apply(Epmd, port_please, [Alive, Address | Timeout]), {Address, Found};
             {error, _} -> throw(unresolved)
         end,
-        {ok, Socket} = gen_tcp:connect(Ip, Port, [Family], 1500),
-        gen_tcp:close(Socket)
+        case gen_tcp:connect(Ip, Port, [Family], 1500) of {ok, Socket} -> gen_tcp:close(Socket); _ -> {closed, Port} end
     end,
     Tries = [{Node, erpc:send_request(node(), erlang, apply, [Try, [Node]])} || Node <- To],
     End = erlang:monotonic_time(millisecond) + 3500,
     Left = fun() -> max(0, End - erlang:monotonic_time(millisecond)) end,
     Results = [{catch erpc:receive_response(Request, Left()), Node} || {Node, Request} <- Tries],
     [Node || {ok, Node} <- Results] ++ [Result || {unresolved, _} = Result <- Results]
+        ++ [Result || {{closed, _}, _} = Result <- Results]
 end)().

@@ -51,7 +51,7 @@ pub fn member_names(list: &Term) -> BTreeSet<NodeName> {
 }
 
 /// The atom of a node name. Every name fits into one.
-pub(crate) fn node_atom(node: &NodeName) -> Term {
+pub fn node_atom(node: &NodeName) -> Term {
     Atom::new(node.as_str()).map(Term::from).unwrap_or_default()
 }
 

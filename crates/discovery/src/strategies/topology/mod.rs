@@ -101,7 +101,7 @@ fn unknown_strategy(path: &str, value: &Value) -> ConfigError {
         return error;
     }
     if let Some((name, instead)) = value.as_str().and_then(|name| Some((name, instead(name)?))) {
-        let what = format!("the strategy {name:?} is not built yet");
+        let what = format!("the strategy {name:?} is not supported");
         return ConfigError::new(path, Some("strategy"), what, instead);
     }
 
