@@ -29,6 +29,7 @@ impl Atom {
     ///
     /// # Errors
     /// When it has more than 255 characters.
+    #[inline]
     pub fn new(text: &str) -> Result<Self, AtomError> {
         if text.len() > MAX_CHARS && text.chars().count() > MAX_CHARS {
             return Err(AtomError::TooLong);
@@ -75,6 +76,7 @@ impl Atom {
 
     /// The text as UTF-8. Cheaper than [`as_str`](Self::as_str) if bytes are enough.
     #[must_use]
+    #[inline]
     pub fn as_bytes(&self) -> &[u8] {
         match &self.0 {
             Text::Inline(bytes, length) => {
@@ -133,6 +135,7 @@ impl Atom {
         }
     }
 
+    #[inline]
     const fn inline(text: &str) -> Option<([u8; INLINE], Length)> {
         let Some(length) = Length::new(text.len()) else {
             return None;
@@ -160,6 +163,7 @@ macro_rules! atom {
 }
 
 impl PartialEq for Atom {
+    #[inline]
     fn eq(&self, other: &Self) -> bool {
         match (&self.0, &other.0) {
             // The bytes beyond the length are zero.
@@ -262,6 +266,7 @@ enum Length { L0, L1, L2, L3, L4, L5, L6, L7, L8, L9, L10, L11, L12, L13, L14, L
 
 impl Length {
     #[rustfmt::skip]
+    #[inline]
     const fn new(length: usize) -> Option<Self> {
         Some(match length {
             0 => Self::L0, 1 => Self::L1, 2 => Self::L2, 3 => Self::L3, 4 => Self::L4, 5 => Self::L5,

@@ -22,6 +22,13 @@ pub struct Limits {
 }
 
 impl Limits {
+    /// For bytes that are already within the caller's limits, or that this crate has encoded.
+    pub(crate) const NONE: Self = Self {
+        depth: usize::MAX,
+        size: usize::MAX,
+        inflated: 0,
+    };
+
     /// Sets [`depth`](Self::depth).
     #[must_use]
     pub const fn with_depth(self, depth: usize) -> Self {

@@ -12,7 +12,7 @@ mod token;
 
 use core::{fmt, ops::ControlFlow};
 
-use crate::{DecodeError, Limits, RawTerm, Term, input::Input};
+use crate::{Checked, DecodeError, Elements, Limits, RawTerm, Term, input::Input};
 use fast_path::{Head, frequent};
 use slow_path::Single;
 use token::Last;
@@ -80,10 +80,7 @@ impl RawTerm {
     /// When the bytes are not one term within the limits.
     pub fn walk(&self, limits: &Limits) -> Result<Walk<'_>, DecodeError> {
         match read::check(self.bytes(), self, limits)?.len() {
-            0 => Ok(Walk {
-                rest: self.bytes(),
-                raw: self,
-            }),
+            0 => Ok(Walk::over(self)),
             more => Err(DecodeError::Trailing(more)),
         }
     }
@@ -117,6 +114,12 @@ pub struct Walk<'a> {
 }
 
 impl<'a> Walk<'a> {
+    /// The bytes must be valid.
+    pub(crate) fn over(raw: &'a RawTerm) -> Self {
+        let rest = raw.bytes();
+        Self { rest, raw }
+    }
+
     /// The next value; `None` at the end.
     #[inline(always)]
     pub fn token(&mut self) -> Option<Token<'a>> {
@@ -191,7 +194,7 @@ impl<'a> Walk<'a> {
         }
         // Checks the bytes again. That is faster than a reader without checks, and needs only one
         // reader.
-        let shown = read::read(self.rest, self.raw, &CHECKED, visitor);
+        let shown = read::read(self.rest, self.raw, &Limits::NONE, visitor);
         match shown {
             Ok((flow, rest)) => {
                 self.rest = rest;
@@ -206,13 +209,6 @@ impl<'a> Walk<'a> {
     }
 }
 
-/// For bytes that are already within the caller's limits.
-const CHECKED: Limits = Limits {
-    depth: usize::MAX,
-    size: usize::MAX,
-    inflated: 0,
-};
-
 impl<'a> Walk<'a> {
     /// Moves past the next value with all its parts, and returns it as encoded; `None` at the end.
     pub fn part(&mut self) -> Option<Encoded<'a>> {
@@ -220,9 +216,38 @@ impl<'a> Walk<'a> {
         if begun.is_empty() {
             return None;
         }
-        self.rest = read::check(begun, self.raw, &CHECKED).ok()?;
+        self.rest = read::check(begun, self.raw, &Limits::NONE).ok()?;
         let length = begun.len().saturating_sub(self.rest.len());
         Some(Encoded::new(begun.get(..length)?, self.raw))
+    }
+
+    /// The next value and all that follow it. They share the bytes.
+    #[must_use]
+    pub fn rest(self) -> Checked {
+        Checked(self.raw.part(self.rest))
+    }
+
+    /// Moves past a proper list, and returns its elements. `None` for any other value.
+    pub fn elements(&mut self) -> Option<Elements> {
+        let mut ahead = *self;
+        let count = ahead.list().unwrap_or_default();
+        let (begun, mut size) = (ahead.rest, 0_usize);
+        for _ in 0..count {
+            let (rest, decoded) = read::measure(ahead.rest, self.raw).ok()?;
+            (ahead.rest, size) = (rest, size.saturating_add(decoded));
+        }
+        let length = begun.len().saturating_sub(ahead.rest.len());
+        if count == 0 || !ahead.nil() {
+            // The list is empty or packed, or has arrived in pieces.
+            return Some(self.term()?.as_list()?.into());
+        }
+
+        *self = ahead;
+        Some(Elements {
+            values: Checked(self.raw.part(begun.get(..length)?)),
+            count,
+            size: size.max(length),
+        })
     }
 
     /// Builds the next value and moves past it. `None` at the end, or if a map in it has a

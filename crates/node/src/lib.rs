@@ -128,7 +128,7 @@ pub use signals::AliasMode;
 pub use start::StartError;
 pub use system::Exception;
 #[doc(hidden)]
-pub use system::{Queue, Turn};
+pub use system::{Queue, Turn, Value};
 pub use target::Target;
 #[doc(hidden)]
 pub use trunkline_tls::chain;

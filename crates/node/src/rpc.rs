@@ -117,6 +117,7 @@ async fn call_here(
 ) -> Result<Term, RpcError> {
     let name = |name| Atom::new(name).map_err(|_| SendError::BadName);
     let name = [name(module)?, name(function)?];
+    let args = args.as_slice().into();
     let call = Call { name, args }.admit(router, &router.id.node, true);
     let call = call.map_err(RpcError::Refused)?;
     let (sender, result) = oneshot::channel();
@@ -127,11 +128,13 @@ async fn call_here(
     let (outcome, stack) = result
         .await
         .map_err(|_| RpcError::Exit(Term::atom("killed")))?;
-    outcome.map_err(|exception| match exception {
-        Exception::Error(reason) => RpcError::Error { reason, stack },
-        Exception::Exit(reason) => RpcError::Exit(reason),
-        Exception::Throw(value) => RpcError::Throw(value),
-    })
+    outcome
+        .map(crate::Value::into_term)
+        .map_err(|exception| match exception {
+            Exception::Error(reason) => RpcError::Error { reason, stack },
+            Exception::Exit(reason) => RpcError::Exit(reason),
+            Exception::Throw(value) => RpcError::Throw(value),
+        })
 }
 
 /// Asks a peer that has just been connected for its `net_ticktime`, and uses that with it. Over

@@ -7,7 +7,7 @@ use anyhow::Result;
 use tokio::runtime::Runtime;
 use trunkline::{Node, atom};
 use trunkline_interop::otp::{Epmd, Otp};
-use trunkline_interop::verb::Desk;
+use trunkline_interop::verb::{Desk, Said};
 use trunkline_interop::wait;
 
 const COOKIE: &str = "monster-of-the-test";
@@ -81,11 +81,17 @@ fn doctor_names_a_rust_node_that_drops_casts_until_they_have_run() -> Result<()>
     let said = doctor()?;
     assert_eq!(said.code, 0, "{}", said.out);
 
-    cast(400)?;
-    let said = doctor()?;
-    let is_named = (said.out).contains("img@127.0.0.1: it has dropped casts of b@127.0.0.1");
-    assert!(said.code == 1 && is_named, "{}", said.out);
-    println!("{}", said.out);
+    // The function is stuck once it has finished none for 5 s.
+    let is_named = |said: Said| {
+        let named = "casts of b@127.0.0.1, because max_mailboxes was used up and img:slow/1";
+        (said.code == 1 && wait::seen(said.out).contains(named)).then_some(())
+    };
+    wait::until("casts are dropped", PATIENCE, || {
+        cast(100).ok()?;
+        is_named(doctor().ok()?)
+    });
+    sender.eval("erlang:disconnect_node('img@127.0.0.1')")?;
+    assert!(is_named(desk.say(&["doctor", "img@127.0.0.1"])?).is_some());
 
     // The call waits behind the casts.
     drop(closed);

@@ -1,7 +1,7 @@
 //! Hands the parts of tuples, lists and `MapSet`s to serde.
 
 use serde_core::{
-    de::{self, DeserializeSeed, SeqAccess, Visitor},
+    de::{self, DeserializeSeed, SeqAccess, Visitor, value::SeqAccessDeserializer},
     forward_to_deserialize_any,
 };
 
@@ -28,6 +28,15 @@ pub(super) fn elements<'de, V: Visitor<'de>>(
         true => Ok(value),
         false => Err(ConvertError::new("too many elements")),
     }
+}
+
+/// Reads a type that asks for a tuple from the next `count` values.
+pub(super) fn as_tuple<'de, T: de::Deserialize<'de>>(
+    from: &mut Deserializer<'de>,
+    count: usize,
+) -> Result<T> {
+    let indices = &mut (0..count);
+    T::deserialize(SeqAccessDeserializer::new(Tuple { from, indices }))
 }
 
 struct Tuple<'a, 'de> {

@@ -15,8 +15,7 @@ use serde_core::{
     de::{Error, MapAccess, SeqAccess, Visitor},
 };
 
-use super::UNLIMITED;
-use crate::{Atom, Pid, Port, RawTerm, Reference, Term};
+use crate::{Atom, Limits, Pid, Port, RawTerm, Reference, Term};
 
 pub(super) const TERM: &str = "$trunkline::Term";
 pub(super) const ATOM: &str = "$trunkline::Atom";
@@ -121,7 +120,7 @@ impl<'de> Visitor<'de> for TermVisitor {
 
     fn visit_bytes<E: Error>(self, encoded: &[u8]) -> Result<Term, E> {
         RawTerm::new(Bytes::copy_from_slice(encoded))
-            .decode(&UNLIMITED)
+            .decode(&Limits::NONE)
             .map_err(E::custom)
     }
 

@@ -1,45 +1,102 @@
-//! Builds a term from a Rust value.
+//! Encodes a Rust value.
 
 use alloc::vec::Vec;
 
 use serde_core::{Serialize, ser};
 
-use super::{ConvertError, MAX_DEPTH, STRUCT_KEY, UNLIMITED, is_elixir_module, native};
-use crate::{Atom, Map, RawTerm, Term, binary::Binary};
+use super::open::{Container, Shape};
+use super::writer::{HEAD, Writer};
+use super::{ConvertError, MAX_DEPTH, STRUCT_KEY, is_elixir_module, native};
+use crate::{Atom, Limits, RawTerm, Sink as _, Term, binary::Binary, tag};
 
-type Result<T = Term> = core::result::Result<T, ConvertError>;
+pub(super) type Result<T = ()> = core::result::Result<T, ConvertError>;
 
-#[derive(Default)]
 pub(super) struct Serializer {
+    pub(super) out: Writer,
+    /// The hashes of the open maps' keys that are no references to atoms.
+    pub(super) keys: Vec<u64>,
     depth: u8,
     /// The depth of the last `()`. It tells `Ok(())` from `Ok(None)`.
     unit_at: Option<u8>,
 }
 
 impl Serializer {
-    fn nested<T: Serialize + ?Sized>(&mut self, value: &T) -> Result {
-        let depth = self.depth;
+    #[inline]
+    pub(super) fn new() -> Self {
+        Self {
+            out: Writer::new(),
+            keys: Vec::new(),
+            depth: 0,
+            unit_at: None,
+        }
+    }
+
+    /// A value that fails leaves no bytes.
+    #[inline]
+    pub(super) fn nested<T: Serialize + ?Sized>(&mut self, value: &T) -> Result {
+        let (depth, start, keys) = (self.depth, self.out.len(), self.keys.len());
         if depth >= MAX_DEPTH {
             return Err(ConvertError::too_deep());
         }
         self.depth = depth.saturating_add(1);
-        let term = value.serialize(&mut *self);
+        let result = value.serialize(&mut *self);
         self.depth = depth;
-        term
-    }
-
-    fn container(&mut self, parts: usize, variant: Option<&'static str>) -> Container<'_> {
-        Container {
-            serializer: self,
-            parts: Vec::with_capacity(parts),
-            variant,
-            flattened: false,
+        if result.is_err() {
+            self.out.truncate(start);
+            self.keys.truncate(keys);
         }
+        result
     }
-}
 
-fn atom(name: &str) -> Result {
-    Atom::new(name).map(Term::from).map_err(ConvertError::new)
+    #[inline]
+    pub(super) fn atom(&mut self, name: &str) -> Result {
+        self.out.atom(name).map_err(ConvertError::new)
+    }
+
+    /// Replaces a binary at `start` by the atom with its text. Other terms stay as they are.
+    #[inline]
+    pub(super) fn make_atom(&mut self, start: usize) -> Result {
+        if let Some(Ok(place)) = self.binary_at(start).map(|name| self.out.find(name)) {
+            self.out.truncate(start);
+            self.out.put(&[tag::ATOM_CACHE_REF, place]);
+            return Ok(());
+        }
+        let Some(Ok(name)) = self.binary_at(start).map(str::from_utf8) else {
+            return Ok(());
+        };
+        let atom = Atom::new(name).map_err(ConvertError::new)?;
+        self.out.truncate(start);
+        self.atom(atom.as_str())
+    }
+
+    /// The content of the last value, which begins at `start`, if that is a binary.
+    #[inline]
+    fn binary_at(&self, start: usize) -> Option<&[u8]> {
+        let (head, content) = self.out.since(start).split_first_chunk::<HEAD>()?;
+        matches!(head, [tag::BINARY, ..]).then_some(content)
+    }
+
+    /// Replaces a binary at `start` by the term that it holds.
+    fn make_term(&mut self, start: usize) -> Result {
+        let encoded = self.binary_at(start).unwrap_or_default().to_vec();
+        let term = RawTerm::new(encoded.into()).decode(&Limits::NONE)?;
+        self.out.truncate(start);
+        self.out.term(&term);
+        Ok(())
+    }
+
+    /// Adds `__struct__` to the map at `start`.
+    fn make_struct(&mut self, start: usize, module: &str) -> Result {
+        let fields = self.out.copy(start).term()?;
+        self.out.truncate(start);
+        let fields = fields
+            .as_map()
+            .ok_or_else(|| ConvertError::no_fields(module))?;
+        let module = Atom::new(module).map_err(ConvertError::new)?.into();
+        let name = (&Term::atom(STRUCT_KEY), &module);
+        self.out.term(&Term::map(fields.iter().chain([name])));
+        Ok(())
+    }
 }
 
 /// The name of a variant in an enum of structs.
@@ -52,45 +109,18 @@ fn module(variant: &str) -> Result<&str> {
     }
 }
 
-fn into_struct(module: &str, fields: &Term) -> Result {
-    let fields = fields
-        .as_map()
-        .ok_or_else(|| ConvertError::no_fields(module))?;
-    let name = (&Term::atom(STRUCT_KEY), &atom(module)?);
-    Ok(Term::map(fields.iter().chain([name])))
-}
-
-/// serde passes the names in a program as the unsized `str`, and its data as sized types. Data
-/// stays a binary, because atoms made from it would fill the peer's atom table.
-const fn is_name<T: ?Sized>() -> bool {
-    size_of::<&T>() == size_of::<&str>()
-}
-
-/// The atom with the text of a binary. Other terms stay as they are.
-fn to_atom(term: Term) -> Result {
-    match term.as_binary().map(str::from_utf8) {
-        Some(Ok(name)) => atom(name),
-        _ => Ok(term),
-    }
-}
-
-fn check_size(bytes: &[u8]) -> Result<()> {
-    match bytes.len() <= Binary::MAX {
-        true => Ok(()),
-        false => Err(ConvertError::new("a binary must be smaller than 4 GiB")),
-    }
-}
-
-macro_rules! serialize_with_from {
+macro_rules! serialize_integers {
     ($($method:ident: $type:ty),*) => {$(
+        #[inline]
         fn $method(self, value: $type) -> Result {
-            Ok(value.into())
+            self.out.int(value);
+            Ok(())
         }
     )*};
 }
 
 impl<'s> ser::Serializer for &'s mut Serializer {
-    type Ok = Term;
+    type Ok = ();
     type Error = ConvertError;
     type SerializeSeq = Container<'s>;
     type SerializeTuple = Container<'s>;
@@ -100,34 +130,54 @@ impl<'s> ser::Serializer for &'s mut Serializer {
     type SerializeStruct = Container<'s>;
     type SerializeStructVariant = Container<'s>;
 
-    serialize_with_from!(serialize_i8: i8, serialize_i16: i16, serialize_i32: i32, serialize_i64: i64);
-    serialize_with_from!(serialize_u8: u8, serialize_u16: u16, serialize_u32: u32, serialize_u64: u64);
-    serialize_with_from!(serialize_i128: i128, serialize_u128: u128, serialize_bool: bool);
+    serialize_integers!(serialize_i8: i8, serialize_i16: i16, serialize_i32: i32, serialize_i64: i64);
+    serialize_integers!(serialize_u8: u8, serialize_u16: u16, serialize_u32: u32, serialize_u64: u64);
+    serialize_integers!(serialize_i128: i128, serialize_u128: u128);
 
+    #[inline]
+    fn serialize_bool(self, value: bool) -> Result {
+        self.atom(if value { "true" } else { "false" })
+    }
+
+    #[inline]
     fn serialize_f32(self, value: f32) -> Result {
         self.serialize_f64(value.into())
     }
 
+    #[inline]
     fn serialize_f64(self, value: f64) -> Result {
-        Term::float(value).ok_or_else(|| ConvertError::new("Erlang has no NaN or infinity"))
+        if !value.is_finite() {
+            return Err(ConvertError::new("Erlang has no NaN or infinity"));
+        }
+        self.out.put(&[tag::NEW_FLOAT]);
+        self.out.put(&value.to_be_bytes());
+        Ok(())
     }
 
     fn serialize_char(self, value: char) -> Result {
         self.serialize_str(value.encode_utf8(&mut [0; 4]))
     }
 
+    #[inline]
     fn serialize_str(self, value: &str) -> Result {
-        check_size(value.as_bytes()).map(|()| value.into())
+        self.serialize_bytes(value.as_bytes())
     }
 
+    #[inline]
     fn serialize_bytes(self, value: &[u8]) -> Result {
-        check_size(value).map(|()| Term::binary(value.to_vec()))
+        if value.len() > Binary::MAX {
+            return Err(ConvertError::new("a binary must be smaller than 4 GiB"));
+        }
+        self.out.binary(value);
+        Ok(())
     }
 
+    #[inline]
     fn serialize_none(self) -> Result {
-        Ok(Term::atom("nil"))
+        self.atom("nil")
     }
 
+    #[inline]
     fn serialize_some<T: Serialize + ?Sized>(self, value: &T) -> Result {
         self.nested(value)
     }
@@ -139,26 +189,27 @@ impl<'s> ser::Serializer for &'s mut Serializer {
 
     fn serialize_unit_struct(self, name: &'static str) -> Result {
         match is_elixir_module(name) {
-            true => self.serialize_struct(name, 0)?.map(),
+            true => self.serialize_struct(name, 0)?.close(),
             false => self.serialize_none(),
         }
     }
 
+    #[inline]
     fn serialize_unit_variant(self, name: &str, _: u32, variant: &'static str) -> Result {
         match name {
-            STRUCT_KEY => self.serialize_struct(module(variant)?, 0)?.map(),
-            _ => atom(variant),
+            STRUCT_KEY => self.serialize_struct(module(variant)?, 0)?.close(),
+            _ => self.atom(variant),
         }
     }
 
+    #[inline]
     fn serialize_newtype_struct<T: Serialize + ?Sized>(self, name: &str, value: &T) -> Result {
-        let inner = self.nested(value)?;
-        match (name, inner.as_binary()) {
-            (native::ATOM, Some(text)) => atom(str::from_utf8(text).map_err(ConvertError::new)?),
-            (native::TERM, _) => {
-                Ok(RawTerm::new(inner.to_bytes().unwrap_or_default()).decode(&UNLIMITED)?)
-            }
-            _ => Ok(inner),
+        let start = self.out.len();
+        self.nested(value)?;
+        match name {
+            native::ATOM => self.make_atom(start),
+            native::TERM => self.make_term(start),
+            _ => Ok(()),
         }
     }
 
@@ -174,25 +225,35 @@ impl<'s> ser::Serializer for &'s mut Serializer {
             ("Result", "Err") => "error",
             _ => variant,
         };
+        let start = self.out.len();
+        if name != STRUCT_KEY {
+            self.out.put(&[tag::SMALL_TUPLE, 2]);
+            self.atom(tag)?;
+        }
         self.unit_at = None;
-        let inner = self.nested(value).map_err(|error| error.at_name(tag))?;
+        self.nested(value).map_err(|error| error.at_name(tag))?;
+
         if name == STRUCT_KEY {
-            return into_struct(module(variant)?, &inner);
+            return self.make_struct(start, module(variant)?);
         }
         if (name, variant) == ("Result", "Ok") && self.unit_at == self.depth.checked_add(1) {
-            return atom(tag);
+            self.out.truncate(start);
+            return self.atom(tag);
         }
-        Ok(Term::tuple([atom(tag)?, inner]))
+        Ok(())
     }
 
-    fn serialize_seq(self, length: Option<usize>) -> Result<Container<'s>> {
-        self.serialize_tuple(length.unwrap_or(0))
+    #[inline]
+    fn serialize_seq(self, _: Option<usize>) -> Result<Container<'s>> {
+        Container::open(self, Shape::List, None)
     }
 
-    fn serialize_tuple(self, length: usize) -> Result<Container<'s>> {
-        Ok(self.container(length, None))
+    #[inline]
+    fn serialize_tuple(self, _: usize) -> Result<Container<'s>> {
+        Container::open(self, Shape::Tuple, None)
     }
 
+    #[inline]
     fn serialize_tuple_struct(self, _: &str, length: usize) -> Result<Container<'s>> {
         self.serialize_tuple(length)
     }
@@ -202,24 +263,25 @@ impl<'s> ser::Serializer for &'s mut Serializer {
         name: &str,
         _: u32,
         variant: &'static str,
-        length: usize,
+        _: usize,
     ) -> Result<Container<'s>> {
         match name {
             STRUCT_KEY => Err(ConvertError::no_fields(variant)),
-            _ => Ok(self.container(length, Some(variant))),
+            _ => Container::open(self, Shape::Tuple, Some(variant)),
         }
     }
 
+    #[inline]
     fn serialize_map(self, length: Option<usize>) -> Result<Container<'s>> {
-        let mut map = self.container(length.unwrap_or(0).saturating_mul(2), None);
-        map.flattened = length.is_none();
-        Ok(map)
+        let flattened = length.is_none();
+        Container::open(self, Shape::Map { flattened }, None)
     }
 
+    #[inline]
     fn serialize_struct(self, name: &str, length: usize) -> Result<Container<'s>> {
         let mut map = self.serialize_map(Some(length))?;
         if is_elixir_module(name) {
-            map.parts.extend([Term::atom(STRUCT_KEY), atom(name)?]);
+            map.put_module(name)?;
         }
         Ok(map)
     }
@@ -233,131 +295,7 @@ impl<'s> ser::Serializer for &'s mut Serializer {
     ) -> Result<Container<'s>> {
         match name {
             STRUCT_KEY => self.serialize_struct(module(variant)?, length),
-            _ => Ok(self.container(length.saturating_mul(2), Some(variant))),
+            _ => Container::open(self, Shape::Map { flattened: false }, Some(variant)),
         }
-    }
-}
-
-/// Collects elements, or keys and values in turn.
-pub(super) struct Container<'s> {
-    serializer: &'s mut Serializer,
-    parts: Vec<Term>,
-    variant: Option<&'static str>,
-    /// serde presents a struct that has a `flatten` field as a map of unknown length.
-    flattened: bool,
-}
-
-impl Container<'_> {
-    fn push<T: Serialize + ?Sized>(
-        &mut self,
-        value: &T,
-        locate: fn(ConvertError, &[Term]) -> ConvertError,
-    ) -> Result<()> {
-        let term = self.serializer.nested(value).map_err(|error| {
-            self.variant
-                .into_iter()
-                .fold(locate(error, &self.parts), ConvertError::at_name)
-        })?;
-        self.parts.push(term);
-        Ok(())
-    }
-
-    fn list(self) -> Result {
-        Ok(Term::list(self.parts))
-    }
-
-    fn tuple(self) -> Result {
-        let tag = self.variant.map(atom).transpose()?;
-        Ok(Term::tuple(tag.into_iter().chain(self.parts)))
-    }
-
-    fn map(self) -> Result {
-        if !self.parts.len().is_multiple_of(2) {
-            return Err(ConvertError::new("a key has no value"));
-        }
-        let map = Map::last_wins(self.parts.into_iter().collect()).into();
-        match self.variant {
-            Some(variant) => Ok(Term::tuple([atom(variant)?, map])),
-            None => Ok(map),
-        }
-    }
-}
-
-fn at_last_key(error: ConvertError, parts: &[Term]) -> ConvertError {
-    let key = parts.last().map(RawTerm::from).unwrap_or_default();
-    error.at_key(key.walk(&UNLIMITED).ok().and_then(|walk| walk.peek()))
-}
-
-macro_rules! elements {
-    ($trait:ident, $method:ident, $end:ident) => {
-        impl ser::$trait for Container<'_> {
-            type Ok = Term;
-            type Error = ConvertError;
-
-            fn $method<T: Serialize + ?Sized>(&mut self, value: &T) -> Result<()> {
-                self.push(value, |error, parts| error.at_index(parts.len()))
-            }
-
-            fn end(self) -> Result {
-                self.$end()
-            }
-        }
-    };
-}
-
-elements!(SerializeSeq, serialize_element, list);
-elements!(SerializeTuple, serialize_element, tuple);
-elements!(SerializeTupleStruct, serialize_field, tuple);
-elements!(SerializeTupleVariant, serialize_field, tuple);
-
-macro_rules! fields {
-    ($trait:ident) => {
-        impl ser::$trait for Container<'_> {
-            type Ok = Term;
-            type Error = ConvertError;
-
-            fn serialize_field<T: Serialize + ?Sized>(
-                &mut self,
-                name: &str,
-                value: &T,
-            ) -> Result<()> {
-                self.parts.push(atom(name)?);
-                // `#[serde(tag = "__struct__")]`
-                if is_name::<T>() && name == STRUCT_KEY {
-                    self.parts.push(to_atom(self.serializer.nested(value)?)?);
-                    return Ok(());
-                }
-                self.push(value, at_last_key)
-            }
-
-            fn end(self) -> Result {
-                self.map()
-            }
-        }
-    };
-}
-
-fields!(SerializeStruct);
-fields!(SerializeStructVariant);
-
-impl ser::SerializeMap for Container<'_> {
-    type Ok = Term;
-    type Error = ConvertError;
-
-    fn serialize_key<T: Serialize + ?Sized>(&mut self, key: &T) -> Result<()> {
-        let mut key = self.serializer.nested(key)?;
-        if self.flattened && is_name::<T>() {
-            key = to_atom(key)?;
-        }
-        self.parts.push(key);
-        Ok(())
-    }
-
-    fn serialize_value<T: Serialize + ?Sized>(&mut self, value: &T) -> Result<()> {
-        self.push(value, at_last_key)
-    }
-
-    fn end(self) -> Result {
-        self.map()
     }
 }

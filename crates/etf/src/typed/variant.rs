@@ -90,7 +90,7 @@ impl<'de> EnumAccess<'de> for Variant<'_, 'de> {
         let variant = if self.is_result {
             let is_ok = self.from.walk.atom().is_some_and(|atom| atom == "ok");
             seed.deserialize(StrDeserializer::new(if is_ok { "Ok" } else { "Err" }))
-        } else if let Some((name, _)) = self.from.one_of(self.variants) {
+        } else if let Some(name) = self.from.one_of(self.variants) {
             seed.deserialize(StrDeserializer::new(name))
         } else {
             seed.deserialize(&mut *self.from)

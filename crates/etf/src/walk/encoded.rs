@@ -36,11 +36,10 @@ impl<'a> Encoded<'a> {
     /// # Errors
     /// When a map has a key twice.
     pub fn decode(self) -> Result<Term, DecodeError> {
-        let limits = Limits::default()
-            .with_depth(usize::MAX)
-            .with_size(usize::MAX);
         let bytes = self.raw.bytes().slice_ref(self.bytes);
-        Decoder::new(bytes, &limits).atoms(self.raw.atoms()).term()
+        Decoder::new(bytes, &Limits::NONE)
+            .atoms(self.raw.atoms())
+            .term()
     }
 
     /// A cursor over this part, which is checked already.

@@ -25,15 +25,7 @@ pub(super) fn read<'a, V: Visit<'a> + ?Sized>(
     limits: &Limits,
     visitor: &mut V,
 ) -> Read<'a, V::Stop> {
-    let mut reader = Reader {
-        raw,
-        limits,
-        budget: limits.size,
-        levels: limits.depth,
-        opens_funs: false,
-        around: Around::new(),
-    };
-    reader.term(bytes, visitor)
+    Reader::new(raw, limits).term(bytes, visitor)
 }
 
 /// As [`read`], without a visitor. Compiled once, and not into each visitor's reader.
@@ -45,6 +37,17 @@ pub(super) fn check<'a>(
 ) -> Result<&'a [u8], DecodeError> {
     let (_, rest) = read(bytes, raw, limits, &mut Nothing)?;
     Ok(rest)
+}
+
+/// As [`check`], without limits. Also returns the memory that the term would take if it were
+/// decoded, without its binaries.
+pub(super) fn measure<'a>(
+    bytes: &'a [u8],
+    raw: &'a RawTerm,
+) -> Result<(&'a [u8], usize), DecodeError> {
+    let mut reader = Reader::new(raw, &Limits::NONE);
+    let (_, rest) = reader.term(bytes, &mut Nothing)?;
+    Ok((rest, Limits::NONE.size.saturating_sub(reader.budget)))
 }
 
 /// How the read ended, and the bytes after it.
@@ -66,7 +69,19 @@ struct Reader<'a, 'l> {
     around: Around,
 }
 
-impl<'a> Reader<'a, '_> {
+impl<'a, 'l> Reader<'a, 'l> {
+    #[inline(always)]
+    fn new(raw: &'a RawTerm, limits: &'l Limits) -> Self {
+        Self {
+            raw,
+            limits,
+            budget: limits.size,
+            levels: limits.depth,
+            opens_funs: false,
+            around: Around::new(),
+        }
+    }
+
     /// The remaining input and the position are local variables that are never borrowed, so that
     /// they stay in registers.
     #[inline(always)]

@@ -130,3 +130,51 @@ fn restarted_node_has_no_debt_and_a_smaller_share() {
     sent.set(51);
     assert!(restarted.is_over());
 }
+
+fn job(name: &'static str) -> Function {
+    Function(["work", name].map(|it| Atom::new(it).unwrap()), 1)
+}
+
+#[tokio::test(start_paused = true)]
+async fn casts_are_dropped_only_while_their_function_is_stuck_and_the_memory_is_used_up() {
+    let budget = Budget::new(6400);
+    let flooder = budget.account(&Atom::new("a@h").unwrap(), Creation(1));
+    let mut held = Vec::from_iter((0..10).map(|_| flooder.admit_cast(&job("slow"), 1000).unwrap()));
+    assert!(flooder.is_over());
+
+    // Each cast that finishes starts the time again.
+    for _ in 0..3 {
+        sleep(STUCK_AFTER / 2).await;
+        held.remove(0);
+        held.push(flooder.admit_cast(&job("slow"), 1000).unwrap());
+    }
+    sleep(STUCK_AFTER).await;
+    drop(flooder.admit_cast(&job("quick"), 1000).unwrap());
+    assert_eq!(flooder.admit_cast(&job("slow"), 1000).unwrap_err(), 1);
+    assert_eq!(flooder.admit_cast(&job("slow"), 1000).unwrap_err(), 2);
+    assert!(
+        !flooder.is_over(),
+        "global must not wait behind stuck casts"
+    );
+
+    // The report outlasts the flooder's connection, but not its flood.
+    drop(flooder);
+    assert_eq!(
+        budget.dropped_casts(),
+        [(job("slow"), Atom::new("a@h").unwrap(), 2)]
+    );
+    held.truncate(1);
+    assert_eq!(budget.dropped_casts(), []);
+}
+
+#[tokio::test(start_paused = true)]
+async fn sender_with_little_waiting_loses_no_cast_however_many_peers_there_are() {
+    let budget = Budget::new(6400);
+    let account = |n| budget.account(&Atom::new(&format!("a{n}@h")).unwrap(), Creation(1));
+    let accounts = Vec::from_iter((0..500).map(account));
+    let _flood = accounts[0].admit_cast(&job("stuck"), 7000).unwrap();
+    sleep(STUCK_AFTER).await;
+    let few = (0..20).map(|_| accounts[1].admit_cast(&job("stuck"), 10));
+    let few = Vec::from_iter(few);
+    assert_eq!(few.iter().filter(|it| it.is_ok()).count(), 11);
+}

@@ -114,15 +114,10 @@ impl Queue {
     /// Appends an encoded message of another node. The caller has to call [`charge`](Self::charge)
     /// afterwards.
     pub(crate) fn push_raw(&mut self, raw: RawTerm) {
-        let length = raw.bytes().len();
-        if length >= LARGE {
-            return self.push(Place::Large(Box::new(raw)));
+        if raw.bytes().len() >= SMALL {
+            return self.push(Place::Large(Box::new(detached(raw))));
         }
         let (bytes, atoms) = raw.into_parts();
-        if length >= SMALL {
-            let raw = RawTerm::with_atoms(Bytes::copy_from_slice(&bytes), atoms);
-            return self.push(Place::Large(Box::new(raw)));
-        }
         self.copy(&bytes, (!atoms.is_empty()).then_some(atoms));
     }
 
@@ -337,6 +332,15 @@ impl Place {
             Self::Local(_) | Self::Signal(_) => PLACE,
         }
     }
+}
+
+/// Copies a payload out of the read buffer, unless it is [large](LARGE).
+pub(crate) fn detached(raw: RawTerm) -> RawTerm {
+    if raw.bytes().len() >= LARGE {
+        return raw;
+    }
+    let (bytes, atoms) = raw.into_parts();
+    RawTerm::with_atoms(Bytes::copy_from_slice(&bytes), atoms)
 }
 
 /// The memory of a frame's atoms. They count in full for each message, because a peer can send new

@@ -1,8 +1,10 @@
 //! Sending.
 
 use std::borrow::Borrow;
+use std::slice;
 
-use trunkline_etf::Term;
+use trunkline_etf::{Checked, Term};
+use trunkline_proto::conn::Payload;
 
 use super::Process;
 use crate::{Dest, Node, SendError};
@@ -73,14 +75,15 @@ impl Process {
     /// without its sender.
     pub async fn send_or_defer(&self, to: Dest<'_>, message: &Term) -> Result<(), SendError> {
         let from = &self.inner.pid;
-        self.router.send_or_defer(from, to, message).await
+        self.router.send_or_defer(from, to, message.into()).await
     }
 
-    /// The same for [`reply`](Self::reply).
-    pub async fn reply_or_defer(&self, from: &Term, reply: Term) -> Result<(), SendError> {
-        match self.router.reply(from, reply) {
-            Some((to, reply)) => self.send_or_defer(to, &reply).await,
-            None => Ok(()),
-        }
+    /// The same for [`reply`](Self::reply), with one encoded value.
+    pub async fn reply_or_defer(&self, from: &Term, reply: &Checked) -> Result<(), SendError> {
+        let Some((to, tag)) = self.router.caller(from) else {
+            return Ok(());
+        };
+        let reply = Payload::Tuple(slice::from_ref(tag), reply);
+        self.router.send_or_defer(&self.inner.pid, to, reply).await
     }
 }

@@ -7,6 +7,7 @@ use std::time::Duration;
 use tokio::time::timeout;
 use tokio_util::task::TaskTracker;
 use trunkline_etf::{Atom, Pid, Reference, Term};
+use trunkline_proto::conn::Payload;
 
 use super::{Dest, Router};
 use crate::SendError;
@@ -48,11 +49,11 @@ impl Router {
         self: &Arc<Self>,
         from: &Pid,
         to: Dest<'_>,
-        message: &Term,
+        message: Payload<'_>,
     ) -> Result<(), SendError> {
         let node = to.node(&self.id.node);
         if node == self.id.node {
-            return self.send(from, to, message).await;
+            return self.send(from, to, &message.to_term()).await;
         }
 
         if let Some(connection) = self.connection(&node) {
@@ -63,7 +64,9 @@ impl Router {
             }
         }
 
-        let is_first = self.deferred.add(&node, from, to.into(), message)?;
+        let is_first = self
+            .deferred
+            .add(&node, from, to.into(), &message.to_term())?;
         if is_first {
             let task = format!("sending to {node} after a dial");
             let delivery = Arc::clone(self).deliver(node);

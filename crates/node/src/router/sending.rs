@@ -60,6 +60,12 @@ impl Router {
     /// call ended with the connection, and a reply over a new connection must not reach the
     /// caller's mailbox.
     pub(crate) fn reply<'a>(&self, from: &'a Term, reply: Term) -> Option<(Dest<'a>, Term)> {
+        let (to, tag) = self.caller(from)?;
+        Some((to, Term::tuple([tag.clone(), reply])))
+    }
+
+    /// The destination of that reply, and its tag.
+    pub(crate) fn caller<'a>(&self, from: &'a Term) -> Option<(Dest<'a>, &'a Term)> {
         let [caller, tag] = from.as_tuple()? else {
             return None;
         };
@@ -67,8 +73,7 @@ impl Router {
         let connection = self.connection(&caller.node);
         let knows_aliases = connection.is_none_or(|it| it.knows_aliases());
         let alias = alias_in(tag).filter(|_| knows_aliases);
-        let to = alias.map_or(Dest::Pid(caller), Dest::Alias);
-        Some((to, Term::tuple([tag.clone(), reply])))
+        Some((alias.map_or(Dest::Pid(caller), Dest::Alias), tag))
     }
 
     /// Returns the connection to a node as soon as it has [room](Connection::room) for a message of
@@ -114,7 +119,7 @@ impl Router {
             }
         };
         let Some(process) = process else {
-            return system::receive(self, to, message);
+            return system::receive(self, &self.id.node, to, message);
         };
         self.append(&process, &mut Queue::from(message), &mut work);
         self.finish(work);

@@ -116,6 +116,37 @@ impl<E: Effects> Signals<E> {
         self.settle(fx);
     }
 
+    /// Ends a process whose reason only one monitor on a connected node waits for, as for `erpc`.
+    /// Returns the head of that signal, which the caller sends outside of the lock: the reason may
+    /// be large. `None`: the process is any other, and goes on.
+    pub(crate) fn end_for_caller(
+        &mut self,
+        pid: &Pid,
+        can_take: impl FnOnce(&E::Connection) -> bool,
+        fx: &mut E,
+    ) -> Option<(E::Connection, Control)> {
+        let number = self.id.process(pid)?;
+        let process = self.processes.get_mut(&number)?;
+        let (_, watcher) = process.watchers.iter().next()?;
+        let Node::Connected { connection, .. } = self.nodes.get(&watcher.pid.node)? else {
+            return None;
+        };
+        let is_only_one = process.watchers.len() == 1 && process.links.is_empty();
+        if !is_only_one || !process.is_alive() || !can_take(connection) {
+            return None;
+        }
+
+        let connection = connection.clone();
+        let (reference, watcher) = process.watchers.drain().next()?;
+        self.end(number, atom!("normal").into(), fx);
+        let down = Control::PayloadMonitorPExit {
+            from: watcher.named,
+            to: watcher.pid,
+            reference,
+        };
+        Some((connection, down))
+    }
+
     /// Ends a process for this reason, whatever it traps.
     pub(crate) fn kill(&mut self, number: u64, reason: Term, fx: &mut E) {
         self.doom(number, reason, fx);

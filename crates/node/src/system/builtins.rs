@@ -7,18 +7,17 @@ use trunkline_etf::{Term, term};
 use trunkline_tls::Tls;
 use trunkline_tls::chain::Held;
 
-use super::apply::Call;
-use super::exports::{Exception, Outcome};
-use super::init;
+use super::exports::Exception;
+use super::{casts, init};
 use crate::ids::atom_of;
 use crate::router::Router;
 
-pub(super) fn call(router: &Router, call: &Call) -> Outcome {
+pub(super) fn call(router: &Router, name: [&str; 2], args: &[Term]) -> Result<Term, Exception> {
     let processes = &router.processes;
     let settings = &router.settings;
     let undef = Exception::Error(term!(undef));
 
-    let value = match (call.name(), &call.args[..]) {
+    let value = match (name, args) {
         (["erlang", "node"] | ["Elixir.Node", "self"], []) => Some(Term::from(&router.id.node)),
         (["erlang", "nodes"] | ["Elixir.Node", "list"], []) => nodes(router, &term!(visible)),
         (["erlang", "nodes"] | ["Elixir.Node", "list"], [kinds]) => nodes(router, kinds),
@@ -45,7 +44,7 @@ pub(super) fn call(router: &Router, call: &Call) -> Outcome {
         },
         (["trunkline", "follows_tick_time"], []) => Some(settings.follow_tick_time.into()),
         (["trunkline", "full_mailboxes"], []) => Some(Term::list(full_mailboxes(router))),
-        (["trunkline", "dropped_casts"], []) => Some(Term::list(dropped_casts(router))),
+        (["trunkline", "dropped_casts"], []) => Some(Term::list(casts::losses(router))),
         (["trunkline", "certificates"], []) => {
             let held = settings.route.tls.as_ref().and_then(Tls::held);
             held.map(|held| Held::to_term(&held))
@@ -71,21 +70,6 @@ fn full_mailboxes(router: &Router) -> Option<Term> {
     let fix = "slow down the sender or speed up the receiving process, and restart this Rust node if that is stuck: \
                calls and global wait behind the queued messages";
     Some(term!({(what.as_str()), (fix)}))
-}
-
-/// `{What, Fix}` for `doctor`, for each peer whose flood of casts lasts. Such a peer is not throttled.
-fn dropped_casts(router: &Router) -> Vec<Term> {
-    let connections = router.connections();
-    let floods = connections.iter().filter(|it| it.account.floods_casts());
-    let (used, limit) = (router.budget.used(), router.budget.limit());
-    let fix = "send fewer casts, speed up the function that they call, or raise max_mailboxes";
-    Vec::from_iter(floods.map(|flood| {
-        let what = format!(
-            "it has dropped casts of {}: {used} bytes are queued, and casts may use three quarters of {limit}",
-            flood.info.peer
-        );
-        term!({(what.as_str()), (fix)})
-    }))
 }
 
 /// `erlang:nodes/1`. `None`: a kind is invalid.

@@ -2,14 +2,14 @@
 
 use std::sync::Arc;
 
-use trunkline_etf::{Term, term};
+use trunkline_etf::{Atom, Term, term};
 
 use super::tagged;
 use crate::Dest;
 use crate::router::Router;
 
 /// Answers `{From, Request}` with `{init, Answer}`. A request to stop is ignored.
-pub(super) fn receive(router: &Arc<Router>, message: &Term) {
+pub(super) fn receive(router: &Arc<Router>, _sender: &Atom, message: &Term) {
     if let Some([from, request]) = message.as_tuple()
         && let Some(from) = from.as_pid()
         && let Some(answer) = tagged(request).and_then(|(name, args)| answer(name, args))

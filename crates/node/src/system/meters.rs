@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use metrics::{Counter, Gauge, Histogram, Unit};
 use tokio::time::Instant;
-use trunkline_etf::{Atom, Term};
+use trunkline_etf::Atom;
 
 use super::exports::Outcome;
 use crate::router::is_recorded;
@@ -115,8 +115,8 @@ impl Drop for Meter {
 
 impl Fate {
     pub(super) fn of(outcome: &Outcome) -> Self {
-        match outcome.as_ref().map(Term::as_tuple) {
-            Ok(Some([tag, _])) if tag.is_atom("error") => Self::Error,
+        match outcome {
+            Ok(value) if value.is_error() => Self::Error,
             Ok(_) => Self::Ok,
             Err(_) => Self::Raised,
         }

@@ -7,6 +7,7 @@
 
 mod apply;
 mod builtins;
+mod casts;
 mod exports;
 mod group_leader;
 mod init;
@@ -21,8 +22,8 @@ use std::sync::Arc;
 use trunkline_etf::{Atom, Term};
 
 pub(crate) use self::apply::Call;
-pub use self::exports::Exception;
 pub(crate) use self::exports::Exports;
+pub use self::exports::{Exception, Value};
 pub use self::queue::{Queue, Turn};
 pub(crate) use self::spawn_request::spawn_request;
 use crate::Dest;
@@ -30,8 +31,8 @@ use crate::ids::{FIRST_PROCESS, GROUP_LEADER};
 use crate::process_table::Processes;
 use crate::router::Router;
 
-/// Handles one message to a built-in process.
-type OnMessage = fn(&Arc<Router>, &Term);
+/// Handles one message from a node to a built-in process.
+type OnMessage = fn(&Arc<Router>, &Atom, &Term);
 
 /// The built-in processes with a registered name.
 const REGISTERED: [(&str, OnMessage); 1] = [("net_kernel", net_kernel::receive)];
@@ -60,7 +61,7 @@ fn tagged(term: &Term) -> Option<(&str, &[Term])> {
 }
 
 /// Delivers a message to a built-in process. Returns false if there is no such process.
-pub(crate) fn receive(router: &Arc<Router>, to: &Dest<'_>, message: Term) -> bool {
+pub(crate) fn receive(router: &Arc<Router>, sender: &Atom, to: &Dest<'_>, message: Term) -> bool {
     match to {
         Dest::Name(name) | Dest::NameAt(name, _) => {
             let Some(receive) = find(&router.processes, name) else {
@@ -69,7 +70,7 @@ pub(crate) fn receive(router: &Arc<Router>, to: &Dest<'_>, message: Term) -> boo
                 tracing::debug!(%name, "a message for a name that no process has");
                 return false;
             };
-            receive(router, &message);
+            receive(router, sender, &message);
         }
         Dest::Pid(pid) => match router.id.process(pid) {
             Some(GROUP_LEADER) => group_leader::receive(router, &message),

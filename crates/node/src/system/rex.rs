@@ -3,7 +3,7 @@
 use std::mem;
 use std::sync::Arc;
 
-use trunkline_etf::{Pid, Term, term};
+use trunkline_etf::{Atom, Pid, Term, term};
 
 use super::apply::{Call, exit_reason};
 use super::exports::Exception;
@@ -11,13 +11,13 @@ use super::tagged;
 use crate::Dest;
 use crate::router::Router;
 
-pub(super) fn receive(router: &Arc<Router>, message: &Term) {
-    if handle(router, message).is_none() {
+pub(super) fn receive(router: &Arc<Router>, sender: &Atom, message: &Term) {
+    if handle(router, sender, message).is_none() {
         tracing::debug!("rex ignores a message");
     }
 }
 
-fn handle(router: &Arc<Router>, message: &Term) -> Option<()> {
+fn handle(router: &Arc<Router>, sender: &Atom, message: &Term) -> Option<()> {
     let node = &router.id.node;
     match message.as_tuple()? {
         [tag, from, request] if tag.is_atom("$gen_call") => {
@@ -32,12 +32,11 @@ fn handle(router: &Arc<Router>, message: &Term) -> Option<()> {
             );
         }
         [tag, request] if tag.is_atom("$gen_cast") => {
-            let ("cast", [parts @ .., group_leader]) = tagged(request)? else {
+            let ("cast", [parts @ .., _]) = tagged(request)? else {
                 return None;
             };
-            let caller = group_leader.as_pid().map_or(node, |pid| &pid.node);
             Call::parse(parts)?
-                .admit(router, caller, false)
+                .admit(router, sender, false)
                 .ok()?
                 .run(exit_reason);
         }
@@ -81,7 +80,8 @@ fn call(router: &Arc<Router>, caller: &Pid, from: Term, parts: &[Term]) {
     };
     call.run(|outcome, stack| {
         reply.send(match outcome {
-            Ok(value) | Err(Exception::Throw(value)) => value,
+            Ok(value) => value.into_term(),
+            Err(Exception::Throw(value)) => value,
             Err(Exception::Exit(reason)) => badrpc(reason),
             Err(Exception::Error(reason)) => badrpc(term!({(reason), (stack)})),
         });

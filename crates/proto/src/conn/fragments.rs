@@ -2,7 +2,7 @@
 //! messages").
 
 use alloc::boxed::Box;
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, VecDeque};
 use alloc::sync::Arc;
 use core::fmt;
 
@@ -29,10 +29,10 @@ pub(super) struct Fragments {
     held: usize,
     /// Memory for their control messages and atoms.
     heads: usize,
-    /// The last large messages that were completed. The next one reuses their memory when their
+    /// The last messages that were completed, the oldest first. The next one reuses their memory when their
     /// receivers have dropped them. Getting that much new memory from the system costs as much as
     /// everything else.
-    spare: [Spare; 2],
+    spare: VecDeque<Spare>,
     /// How many incomplete messages use the memory of an earlier one.
     lent: usize,
     /// How many completed messages were ever kept in `spare`.
@@ -42,7 +42,7 @@ pub(super) struct Fragments {
 }
 
 /// A completed message whose memory can be reused.
-#[derive(Clone, Default)]
+#[derive(Clone)]
 struct Spare {
     bytes: Bytes,
     /// The size of its memory.
@@ -83,11 +83,14 @@ enum Payload {
 }
 
 /// Messages of this size leave their memory to the next one. The allocator has smaller pieces at
-/// hand, and larger messages exceed the default limit. 100 MB of new memory cost 25,000 page faults
-/// while they are filled, and a long system call when they are freed. Small messages of others wait
-/// for both.
-const REUSED_FROM: usize = 512 << 10;
+/// hand, and larger messages exceed the default limit. glibc returns such a piece to the system when
+/// it is freed, so a new one costs a page fault for each 4 KiB. Small messages of others wait for that.
+const REUSED_FROM: usize = 32 << 10;
 const REUSED_TO: usize = 128 << 20;
+
+/// The memory of the last two messages is kept, and that of earlier ones up to this sum. In a stream
+/// the receiver still holds the last few.
+const MAX_SPARE: usize = 4 << 20;
 
 /// From this size on a message is worth separate reads for the heads of its fragments.
 const LARGE: usize = 64 << 10;
@@ -149,7 +152,8 @@ impl Fragments {
         self.open.insert(id.sequence, unfinished);
 
         self.hold(id, part.len(), limits);
-        if let Some(payload) = self.room(id, part.len()) {
+        // The next fragment would double the buffer, and copy this one again.
+        if let Some(payload) = self.room(id, part.len().saturating_mul(2)) {
             payload.extend_from_slice(part);
         } else if let Some(unfinished) = self.open.get_mut(&id.sequence)
             && let Payload::Lost(_, start) = &mut unfinished.payload
@@ -236,8 +240,11 @@ impl Fragments {
     /// receivers still hold doesn't count.
     pub(super) fn bytes(&self) -> usize {
         let kept = |spare: &Spare| {
-            let is_ours = spare.capacity > 0 && spare.bytes.is_unique();
-            if is_ours { spare.capacity } else { 0 }
+            if spare.bytes.is_unique() {
+                spare.capacity
+            } else {
+                0
+            }
         };
         let kept = self.spare.iter().map(kept).fold(0, usize::saturating_add);
         let open = self.held.saturating_add(self.heads);
@@ -246,7 +253,7 @@ impl Fragments {
 
     /// Whether memory is kept for later messages, or in use by one that may not need it.
     pub(super) fn has_spare(&self) -> bool {
-        self.lent > 0 || self.spare.iter().any(|spare| spare.capacity > 0)
+        self.lent > 0 || !self.spare.is_empty()
     }
 
     /// How many messages ever left their memory here.
@@ -257,7 +264,7 @@ impl Fragments {
     /// Releases the memory that is kept for later messages. A message that stayed much shorter than
     /// its first fragment promised releases what it doesn't need.
     pub(super) fn release(&mut self) {
-        self.spare = Default::default();
+        self.spare = VecDeque::new();
         for unfinished in self.open.values_mut() {
             if let Payload::Kept(payload) = &mut unfinished.payload
                 && is_much(payload)
@@ -273,12 +280,13 @@ impl Fragments {
 
     fn remember(&mut self, bytes: &Bytes, capacity: usize) {
         if (REUSED_FROM..=REUSED_TO).contains(&bytes.len()) {
-            self.spare.rotate_right(1);
-            let [first, _] = &mut self.spare;
-            *first = Spare {
-                bytes: bytes.clone(),
-                capacity,
-            };
+            let bytes = bytes.clone();
+            self.spare.push_back(Spare { bytes, capacity });
+            while self.spare.len() > 2
+                && self.spare.iter().map(|it| it.capacity).sum::<usize>() > MAX_SPARE
+            {
+                self.spare.pop_front();
+            }
             self.remembered = self.remembered.wrapping_add(1);
         }
     }
@@ -366,13 +374,13 @@ impl Fragments {
 }
 
 /// Memory for `wanted` bytes, from a message that its receiver has dropped. Memory of more than
-/// twice the expected size is kept for a longer message.
-fn reuse(spare: &mut [Spare], wanted: usize, expected: usize) -> Option<BytesMut> {
+/// twice the expected size is kept for a longer message, and that of less than half for a shorter one.
+fn reuse(spare: &mut VecDeque<Spare>, wanted: usize, expected: usize) -> Option<BytesMut> {
     let most = wanted.max(expected).saturating_mul(2);
-    let of = spare
-        .iter_mut()
-        .find(|spare| (REUSED_FROM..=most).contains(&spare.capacity) && spare.bytes.is_unique())?;
-    let mut memory = core::mem::take(of).bytes.try_into_mut().ok()?;
+    let fits =
+        |it: &Spare| (expected.div_euclid(2)..=most).contains(&it.capacity) && it.bytes.is_unique();
+    let found = spare.remove(spare.iter().position(fits)?)?;
+    let mut memory = found.bytes.try_into_mut().ok()?;
     memory.clear();
     // Memory that is too small is released.
     (memory.capacity() >= wanted).then_some(memory)

@@ -37,19 +37,10 @@ impl Default for FrameAtoms {
 /// The most references that a header can hold.
 const MAX_REFERENCES: usize = 255;
 
-/// The least length of an atom that is worth a reference. An atom of two bytes takes four. A
-/// reference takes two, and its share of the header.
-const WORTH: usize = 3;
-
 impl FrameAtoms {
-    /// The position of an atom. `None` if it is better written in full, or if the table is full.
+    /// The position of an atom. `None` if the table is full.
     pub(super) fn place(&mut self, atom: &Atom) -> Option<u8> {
-        let text = atom.as_bytes();
-        if text.len() < WORTH {
-            return None;
-        }
-
-        let index = index(text);
+        let index = index(atom.as_bytes());
         let mut at = *self.latest.get(usize::from(index))?;
         // One frame refers to at most as many atoms of one index as the cache can hold, so that
         // none displaces another.

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use trunkline_etf::{Atom, Limits as TermLimits, Pid, Sink, Term};
+use trunkline_etf::{Atom, Limits as TermLimits, Pid, Term};
 use trunkline_proto::conn::{
     ConnectionError, DEFAULT_TICK_TIME, Inbound, Limits, Lost, Outbound, Payload, PushError, Signal,
 };
@@ -380,11 +380,10 @@ fn large_binaries_are_sent_without_a_copy() {
     assert!(queued.bytes > 5000);
     assert_eq!(payload(&seen[0]), message);
 
-    let mut encoded = Vec::new();
-    encoded.put(&bare(&message));
-    let encoded = Bytes::from(encoded);
+    let value = trunkline_etf::Checked::from(&message);
+    let encoded = value.raw().bytes();
     outbound
-        .push(Instant::ZERO, &send(2), Payload::Encoded(&encoded))
+        .push(Instant::ZERO, &send(2), Payload::Tuple(&[], &value))
         .unwrap();
     assert!(
         outbound

@@ -20,7 +20,7 @@ pub(super) struct StructKey<T>(pub(super) PhantomData<T>);
 impl<'de, T: Struct> Deserialize<'de> for StructKey<T> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let got = match Option::<Atom>::deserialize(deserializer)? {
-            Some(module) if module.as_str() == T::MODULE => return Ok(Self(PhantomData)),
+            Some(module) if module == *T::MODULE => return Ok(Self(PhantomData)),
             Some(module) => format!("the struct {}", module.as_str().escape_debug()),
             None => "a value without __struct__".to_owned(),
         };

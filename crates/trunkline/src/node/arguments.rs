@@ -2,7 +2,7 @@
 
 use serde::Deserializer;
 use serde::de::{self, DeserializeOwned, Visitor};
-use trunkline_etf::{Term, term};
+use trunkline_etf::{ConvertError, Elements, from_elements, from_term, from_walk, term};
 
 /// The length of the tuple that a function takes. `None`: it takes another type, as one argument.
 #[derive(Clone, Copy)]
@@ -19,12 +19,12 @@ impl Arguments {
         self.0.unwrap_or(1)
     }
 
-    /// The term that the parameter is read from.
-    pub(super) fn pack(self, mut args: Vec<Term>) -> Term {
+    /// Reads the parameter from as many arguments as its arity, and frees them.
+    pub(super) fn read<A: DeserializeOwned>(self, args: Elements) -> Result<A, ConvertError> {
         match self.0 {
-            Some(0) => term!(nil),
-            Some(_) => Term::tuple(args),
-            None => args.pop().unwrap_or_default(),
+            Some(0) => from_term(&term!(nil)),
+            Some(_) => from_elements(&args),
+            None => from_walk(args.values.walk()),
         }
     }
 }

@@ -268,7 +268,7 @@ impl<C> NodeBuilder<C> {
     }
 
     /// How many calls of exported functions may run at once. Further ones fail with
-    /// `system_limit`. Casts don't count: they run while they fit into three quarters of
+    /// `system_limit`. Casts don't count: their sender is throttled above
     /// [`max_mailboxes`](Self::max_mailboxes). Default: 10,000.
     pub const fn max_calls(mut self, calls: usize) -> Self {
         self.settings.max_calls = Some(calls);

@@ -9,8 +9,8 @@ use std::time::Duration;
 use futures_util::future::{BoxFuture, FutureExt as _};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use trunkline_etf::{Term, from_term, term, to_term};
-use trunkline_node::{CallError, Dest, Exception, Process, Queue, Turn};
+use trunkline_etf::{Elements, Term, term, to_checked};
+use trunkline_node::{CallError, Dest, Exception, Process, Queue, Turn, Value};
 
 use super::arguments::Arguments;
 use crate::error::with_causes;
@@ -18,10 +18,9 @@ use crate::exception;
 use crate::{BoxError, Node};
 use trunkline_cluster::lock;
 
-type Outcome = Result<Term, Exception>;
-type Handler = dyn Fn(Vec<Term>, Process, Turn) -> Result<BoxFuture<'static, Outcome>, Exception>
-    + Send
-    + Sync;
+type Outcome = Result<Value, Exception>;
+type Handler =
+    dyn Fn(Elements, Process, Turn) -> Result<BoxFuture<'static, Outcome>, Exception> + Send + Sync;
 /// A blocking export has a queue.
 type ByArity = BTreeMap<usize, (Arc<Handler>, Option<Arc<Queue>>)>;
 
@@ -56,7 +55,7 @@ impl Node {
     {
         let arguments = Arguments::of::<A>();
         let handler = move |args, _, _| {
-            let args = decode(&arguments.pack(args))?;
+            let args = decode(arguments, args)?;
             Ok(run(args).map(encode).boxed())
         };
         self.add_export(module, function, arguments.arity(), Arc::new(handler), None);
@@ -114,8 +113,7 @@ impl Node {
             let run = Arc::clone(&run);
             let work = move || {
                 let _turn = turn;
-                // In a statement of its own, which frees the terms before the function runs.
-                let args = decode(&arguments.pack(args))?;
+                let args = decode(arguments, args)?;
                 encode(run(args))
             };
             Ok(process.run_blocking(work).boxed())
@@ -193,8 +191,8 @@ impl Node {
             handlers,
             logged: AtomicU64::new(0),
         };
-        let run = move |args: Vec<Term>, process, turn| {
-            let handler = export.handler(args.len());
+        let run = move |args: Elements, process, turn| {
+            let handler = export.handler(args.count);
             async move { handler?(args, process, turn)?.await }
         };
         self.core().export_queued(module, function, queues, run);
@@ -238,12 +236,13 @@ impl Export {
     }
 }
 
-fn decode<A: DeserializeOwned>(args: &Term) -> Result<A, Exception> {
-    from_term(args).map_err(|why| raise("badarg", &why))
+fn decode<A: DeserializeOwned>(arguments: Arguments, args: Elements) -> Result<A, Exception> {
+    arguments.read(args).map_err(|why| raise("badarg", &why))
 }
 
 fn encode(value: impl Serialize) -> Outcome {
-    to_term(&value).map_err(|why| raise("bad_reply", &why))
+    let encoded = to_checked(&value).map(Value::Encoded);
+    encoded.map_err(|why| raise("bad_reply", &why))
 }
 
 /// Tools such as `erl_call` can only call functions, so they reach a server through these.
@@ -255,7 +254,11 @@ pub(super) fn export_server_call(core: &trunkline_node::Node) {
     }
 }
 
-async fn call_server(module: &'static str, mut args: Vec<Term>, process: Process) -> Outcome {
+async fn call_server(
+    module: &'static str,
+    mut args: Vec<Term>,
+    process: Process,
+) -> Result<Term, Exception> {
     let badarg = || Exception::Error(term!(badarg));
     // Elixir's exit reason shows the default too.
     if module == ELIXIR_SERVER && args.len() == 2 {

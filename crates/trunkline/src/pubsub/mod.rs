@@ -14,16 +14,14 @@ use std::pin::Pin;
 use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll, ready};
 
-use bytes::Bytes;
 use futures_util::{Stream, StreamExt};
 use serde::de::DeserializeOwned;
-use trunkline_etf::{Atom, Limits, Pid, Term, term};
+use trunkline_etf::{Atom, Checked, Pid, Term, Walk, from_walk, term};
 use trunkline_node::pg::{Event, Pg};
 use trunkline_node::{Node, Process};
 
 use self::unread::Unread;
 use crate::Error;
-use crate::convert::decode;
 use trunkline_cluster::lock;
 
 /// The subscribers of each PubSub, by the name of its first worker.
@@ -119,13 +117,8 @@ impl<M: DeserializeOwned> Stream for Subscription<M> {
             let Some(message) = lock(&self.unread).pop() else {
                 continue;
             };
-            // The worker has applied the node's limits to a message from another node.
-            let limits = Limits::default()
-                .with_depth(usize::MAX)
-                .with_size(usize::MAX);
-            let term =
-                Term::decode(&message, &limits).map_err(|why| Error::Decode(why.to_string()));
-            return Poll::Ready(Some(term.and_then(|term| decode(&term))));
+            let value = from_walk(message.walk());
+            return Poll::Ready(Some(value.map_err(|why| Error::Decode(why.to_string()))));
         }
         Poll::Ready(None)
     }
@@ -199,40 +192,58 @@ impl Pool {
 }
 
 async fn deliver(mut worker: Process, topics: Topics) {
-    let mut subscribers = Vec::new();
-    while let Some(message) = worker.recv().await {
-        if let Some([tag, topic, message, _dispatcher]) = message.as_term().and_then(Term::as_tuple)
-            && tag.is_atom("forward_to_local")
-            && let Some(topic) = topic.as_binary()
-        {
-            if let Some(all) = lock(&topics).get(topic) {
-                subscribers.extend(all.iter().map(|(pid, it)| (pid.clone(), Arc::clone(it))));
-            }
-            if subscribers.is_empty() {
-                continue;
+    let read = |walk: Walk<'_>| Some(Broadcast::read(walk, &topics));
+    while let Some(next) = worker.recv_with(read).await {
+        let broadcast = next.unwrap_or_else(|local| {
+            Broadcast::read(Checked::from(local.as_term()?).walk(), &topics)
+        });
+        if let Some(broadcast) = broadcast {
+            broadcast.deliver(&worker).await;
+        }
+    }
+}
+
+/// A message for the subscribers on this node.
+struct Broadcast {
+    topic: Vec<u8>,
+    /// The message is the first value.
+    message: Checked,
+    subscribers: Vec<(Pid, Arc<Mutex<Unread>>)>,
+}
+
+impl Broadcast {
+    /// Reads `{:forward_to_local, topic, message, dispatcher}`, if that topic has a subscriber.
+    fn read(mut walk: Walk<'_>, topics: &Topics) -> Option<Self> {
+        let is_broadcast = walk.tuple() == Some(4) && walk.is_atom("forward_to_local");
+        let topic = walk.binary().filter(|_| is_broadcast)?;
+        let subscribers = lock(topics).get(topic)?.clone();
+        Some(Self {
+            topic: topic.to_vec(),
+            // The bound doesn't count the rest of the buffer that it has arrived in.
+            message: walk.rest().copied(),
+            subscribers: subscribers.into_iter().collect(),
+        })
+    }
+
+    async fn deliver(self, worker: &Process) {
+        for (subscriber, unread) in self.subscribers {
+            // In a burst, the subscriber may only be waiting for this thread. One that is
+            // behind gets no such turn, because it would slow down the worker at every message.
+            if lock(&unread).would_fall_behind(&self.message) {
+                tokio::task::yield_now().await;
             }
 
-            // The box gives back the spare capacity, which the bound doesn't count.
-            let message = Bytes::from(message.to_vec().into_boxed_slice());
-            for (subscriber, unread) in subscribers.drain(..) {
-                // In a burst, the subscriber may only be waiting for this thread. One that is
-                // behind gets no such turn, because it would slow down the worker at every message.
-                if lock(&unread).would_fall_behind(&message) {
-                    tokio::task::yield_now().await;
-                }
-
-                let pushed = lock(&unread).push(message.clone());
-                if pushed.needs_token {
-                    // Messages to a local pid don't fail.
-                    worker.send(&subscriber, Term::nil()).await.ok();
-                }
-                if let Some(max) = pushed.first_exceeded {
-                    tracing::warn!(
-                        "dropping the oldest messages of a slow subscriber: more than {max} bytes are unread · \
-                         topic {:?} · read faster, or raise max_unread",
-                        String::from_utf8_lossy(topic)
-                    );
-                }
+            let pushed = lock(&unread).push(self.message.clone());
+            if pushed.needs_token {
+                // Messages to a local pid don't fail.
+                worker.send(&subscriber, Term::nil()).await.ok();
+            }
+            if let Some(max) = pushed.first_exceeded {
+                tracing::warn!(
+                    "dropping the oldest messages of a slow subscriber: more than {max} bytes are unread · \
+                     topic {:?} · read faster, or raise max_unread",
+                    String::from_utf8_lossy(&self.topic)
+                );
             }
         }
     }

@@ -7,11 +7,11 @@
 
 use std::collections::VecDeque;
 
-use bytes::Bytes;
+use trunkline_etf::Checked;
 
 pub(crate) struct Unread {
     pub(super) max: usize,
-    messages: VecDeque<Bytes>,
+    messages: VecDeque<Checked>,
     /// The sum of their [`size`]s.
     size: usize,
     /// The tokens in the subscriber's mailbox. There are at least as many as messages.
@@ -41,12 +41,12 @@ impl Unread {
     }
 
     /// Whether this message would cause a loss for a subscriber that has kept up.
-    pub(super) fn would_fall_behind(&self, message: &Bytes) -> bool {
+    pub(super) fn would_fall_behind(&self, message: &Checked) -> bool {
         !self.is_behind && !self.has_room(message)
     }
 
     /// Appends a message, and drops the oldest ones to make room for it.
-    pub(super) fn push(&mut self, message: Bytes) -> Pushed {
+    pub(super) fn push(&mut self, message: Checked) -> Pushed {
         let before = self.dropped;
         while !self.has_room(&message) {
             self.remove_oldest();
@@ -64,7 +64,7 @@ impl Unread {
     }
 
     /// Exchanges a token for the oldest message. `None` if the token's message was dropped.
-    pub(super) fn pop(&mut self) -> Option<Bytes> {
+    pub(super) fn pop(&mut self) -> Option<Checked> {
         self.tokens = self.tokens.saturating_sub(1);
         let message = self.remove_oldest();
         if self.messages.is_empty() {
@@ -79,19 +79,20 @@ impl Unread {
     }
 
     /// An empty queue has room for a message of any size.
-    fn has_room(&self, message: &Bytes) -> bool {
+    fn has_room(&self, message: &Checked) -> bool {
         self.messages.is_empty() || self.size + size(message) <= self.max
     }
 
-    fn remove_oldest(&mut self) -> Option<Bytes> {
+    fn remove_oldest(&mut self) -> Option<Checked> {
         let message = self.messages.pop_front()?;
         self.size -= size(&message);
         Some(message)
     }
 }
 
-fn size(message: &Bytes) -> usize {
-    message.len() + OVERHEAD
+fn size(message: &Checked) -> usize {
+    let raw = message.raw();
+    raw.bytes().len() + size_of_val(raw.atoms()) + OVERHEAD
 }
 
 /// A quarter of the default of `max_mailboxes`.

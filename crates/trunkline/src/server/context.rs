@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use serde::Serialize;
 use tokio::task::JoinSet;
-use trunkline_etf::{Pid, Term, term, to_term};
+use trunkline_etf::{Checked, Pid, Term, term, to_checked};
 use trunkline_node::{ExitReason, Process};
 
 /// The server's own process, and the call that it is handling.
@@ -84,7 +84,7 @@ impl Caller {
 /// A value without a term, such as NaN, is sent as `{:error, {:bad_reply, text}}`.
 #[derive(Debug)]
 #[must_use]
-pub struct Reply(pub(super) Option<Term>);
+pub struct Reply(Option<Checked>);
 
 impl Reply {
     /// `{:noreply, state}`: the server answers later, through [`Context::caller`].
@@ -92,9 +92,13 @@ impl Reply {
         Self(None)
     }
 
+    pub(super) fn of_term(term: &Term) -> Self {
+        Self(Some(term.into()))
+    }
+
     pub(super) async fn send(self, sender: &Process, from: &Term) {
         if let Some(reply) = self.0
-            && let Err(why) = sender.reply_or_defer(from, reply).await
+            && let Err(why) = sender.reply_or_defer(from, &reply).await
         {
             tracing::debug!("a reply is dropped: {why}");
         }
@@ -103,9 +107,12 @@ impl Reply {
 
 impl<T: Serialize> From<T> for Reply {
     fn from(value: T) -> Self {
-        Self(Some(to_term(&value).unwrap_or_else(|why| {
-            tracing::error!("cannot encode a reply: {why}");
-            term!({error, {bad_reply, (why.to_string().as_str())}})
-        })))
+        match to_checked(&value) {
+            Ok(reply) => Self(Some(reply)),
+            Err(why) => {
+                tracing::error!("cannot encode a reply: {why}");
+                Self::of_term(&term!({error, {bad_reply, (why.to_string().as_str())}}))
+            }
+        }
     }
 }

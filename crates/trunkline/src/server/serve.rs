@@ -6,11 +6,11 @@ use std::sync::Arc;
 
 use futures_util::FutureExt as _;
 use tokio::sync::{OwnedMutexGuard, oneshot};
-use trunkline_etf::{Atom, Pid, Term, from_term, term};
+use trunkline_etf::{Atom, Pid, Term, Walk, from_term, from_walk, term};
 use trunkline_node::{Message, Process};
 
 use super::progress::{Activity, Progress};
-use super::{Context, GenServer};
+use super::{Context, GenServer, Reply};
 use crate::error::with_causes;
 use crate::exception;
 
@@ -27,6 +27,16 @@ pub(super) struct Running<S> {
     pub(super) parent: Pid,
     pub(super) suspended: bool,
 }
+
+/// A message of `GenServer.call/3` or `cast/2` that fits the server's types.
+enum Request<S: GenServer> {
+    /// With the caller's `{pid, tag}`.
+    Call(Term, S::Call),
+    Cast(S::Cast),
+}
+
+/// `Err` is any other message.
+type Next<S> = Option<Result<Request<S>, Message>>;
 
 impl<S: GenServer> Running<S> {
     /// Reports the result of `init` to `started`, serves, and returns the exit reason. A panic is
@@ -69,9 +79,11 @@ impl<S: GenServer> Running<S> {
             let message = self.next_message().await;
             self.begin(Activity::Message);
             match message {
-                Some(Message::Term(message)) => self.dispatch(message).await,
-                Some(Message::Exit { from, reason }) if from == self.parent => return reason,
-                Some(signal) => self.server.info(signal, &mut self.cx).await,
+                Some(Ok(Request::Call(from, request))) => self.call(from, request).await,
+                Some(Ok(Request::Cast(request))) => self.server.cast(request, &mut self.cx).await,
+                Some(Err(Message::Term(message))) => self.dispatch(message).await,
+                Some(Err(Message::Exit { from, reason })) if from == self.parent => return reason,
+                Some(Err(signal)) => self.server.info(signal, &mut self.cx).await,
                 // An exit signal has ended the process, and the node is about to drop this future.
                 None => std::future::pending().await,
             }
@@ -81,10 +93,9 @@ impl<S: GenServer> Running<S> {
         }
     }
 
-    async fn next_message(&mut self) -> Option<Message> {
+    async fn next_message(&mut self) -> Next<S> {
         let (suspended, parent) = (self.suspended, &self.parent);
-        let wanted = |message: &Message| !suspended || is_system(message, parent);
-        let own = self.cx.process.recv_matching(wanted);
+        let own = next(&mut self.cx.process, suspended, parent);
         let Some(stand_in) = &mut self.stand_in else {
             return own.await;
         };
@@ -92,25 +103,29 @@ impl<S: GenServer> Running<S> {
         // The stand-in forwards nothing, because only its own mailbox counts towards `max_mailboxes`.
         tokio::select! {
             message = own => message,
-            Some(message) = stand_in.recv_matching(wanted) => Some(message),
+            Some(message) = next(stand_in, suspended, parent) => Some(message),
         }
     }
 
+    async fn call(&mut self, from: Term, request: S::Call) {
+        self.begin(Activity::Call);
+        self.cx.from = Some(from.clone());
+        let reply = self.server.try_call(request, &mut self.cx).await;
+        let reply = reply.unwrap_or_else(|why| Err::<(), _>(with_causes(why)).into());
+        self.cx.from = None;
+        reply.send(&self.cx.process, &from).await;
+    }
+
+    /// Handles a message of this node, or one that is no [`Request`].
     async fn dispatch(&mut self, message: Term) {
         match message.as_tuple() {
-            Some([tag, from, request]) if tag.is_atom("$gen_call") => {
-                self.begin(Activity::Call);
-                self.cx.from = Some(from.clone());
-                let reply = match from_term(request) {
-                    Ok(request) => {
-                        let reply = self.server.try_call(request, &mut self.cx).await;
-                        reply.unwrap_or_else(|why| Err::<(), _>(with_causes(why)).into())
-                    }
-                    Err(why) => term!({error, {bad_request, (why.to_string().as_str())}}).into(),
-                };
-                self.cx.from = None;
-                reply.send(&self.cx.process, from).await;
-            }
+            Some([tag, from, request]) if tag.is_atom("$gen_call") => match from_term(request) {
+                Ok(request) => self.call(from.clone(), request).await,
+                Err(why) => {
+                    let reply = term!({error, {bad_request, (why.to_string().as_str())}});
+                    Reply::of_term(&reply).send(&self.cx.process, from).await;
+                }
+            },
             Some([tag, request]) if tag.is_atom("$gen_cast") => match from_term(request) {
                 Ok(request) => self.server.cast(request, &mut self.cx).await,
                 Err(why) => tracing::warn!(
@@ -138,6 +153,23 @@ impl<S: GenServer> Running<S> {
             Some(name) => name.as_str().to_owned(),
             None => self.cx.pid().to_string(),
         }
+    }
+}
+
+async fn next<S: GenServer>(process: &mut Process, suspended: bool, parent: &Pid) -> Next<S> {
+    if suspended {
+        let system = process.recv_matching(|message| is_system(message, parent));
+        return system.await.map(Err);
+    }
+    process.recv_with(read_request).await
+}
+
+/// Reads a request of another node from its bytes.
+fn read_request<S: GenServer>(mut walk: Walk<'_>) -> Option<Request<S>> {
+    match walk.tuple()? {
+        3 if walk.is_atom("$gen_call") => Some(Request::Call(walk.term()?, from_walk(walk).ok()?)),
+        2 if walk.is_atom("$gen_cast") => from_walk(walk).ok().map(Request::Cast),
+        _ => None,
     }
 }
 

@@ -38,7 +38,7 @@ impl<S: GenServer> Running<S> {
             ("debug", [option]) => debug(option),
             _ => term!({error, {unknown_system_msg, (request)}}),
         };
-        Reply(Some(reply))
+        Reply::of_term(&reply)
     }
 
     fn status(&self) -> Term {
@@ -72,7 +72,7 @@ async fn send_state(mut process: Process, from: Term, state: Term) {
         Some(true) => state,
         Some(false) | None => term!({ok, (state)}),
     };
-    Reply(Some(reply)).send(&process, &from).await;
+    Reply::of_term(&reply).send(&process, &from).await;
 }
 
 /// `sys:get_state` expects `State` in OTP 25 and `{ok, State}` in OTP 27, and no flag of the

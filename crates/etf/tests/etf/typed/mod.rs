@@ -3,6 +3,7 @@
 mod elixir;
 mod errors;
 mod examples;
+mod generated;
 mod term_macro;
 
 use serde::{Deserialize, Serialize, de::DeserializeOwned};

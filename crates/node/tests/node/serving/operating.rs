@@ -143,10 +143,10 @@ async fn metrics_count_the_calls_of_a_function_by_outcome() {
         "m",
         "f",
         [(0, queue)].into(),
-        async |args, _, _turn| match args.first() {
-            None => std::future::pending().await,
-            Some(arg) if arg.is_atom("raise") => Err(Exception::Error(term!(boom))),
-            Some(arg) => Ok(arg.clone()),
+        async |args, _, _turn| match args.values.term() {
+            Err(_) => std::future::pending().await,
+            Ok(arg) if arg.is_atom("raise") => Err(Exception::Error(term!(boom))),
+            Ok(_) => Ok(trunkline_node::Value::Encoded(args.values)),
         },
     );
     let call = |args| {

@@ -87,15 +87,15 @@ fn an_atom_is_sent_once() {
             .unwrap();
         sizes.push(drain(&mut outbound).len());
     }
-    // Three atoms of 39 bytes, each with a length byte.
-    assert_eq!(sizes[0] - sizes[1], 39 + 3);
+    // Four atoms of 39 bytes, each with a length byte. The unused cookie of a message is `''`.
+    assert_eq!(sizes[0] - sizes[1], 39 + 4);
     assert_eq!(sizes[1], sizes[2]);
 }
 
 #[test]
 fn the_peers_cache_is_limited() {
     let flags = Flags::hidden_default();
-    let limits = Limits::default().with_atoms(3);
+    let limits = Limits::default().with_atoms(4);
     let mut inbound = Inbound::new(Instant::ZERO, flags, DEFAULT_TICK_TIME, limits);
     let mut outbound = outbound(Sending::default().with_atom_cache(true));
     let mut push = |text: &str| {
@@ -114,6 +114,6 @@ fn the_peers_cache_is_limited() {
     assert_eq!(push("second"), Ok(()));
     assert_eq!(
         push("third"),
-        Err(ConnectionError::TooManyAtoms { limit: 3 })
+        Err(ConnectionError::TooManyAtoms { limit: 4 })
     );
 }

@@ -1,0 +1,80 @@
+//! Admits casts, and reports those that are dropped. `budget/casts.rs` has the rule.
+
+use std::collections::BTreeMap;
+use std::mem;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use tokio::time::sleep;
+use trunkline_etf::{Atom, Term, term};
+
+use super::apply::Call;
+use crate::budget::{Account, Cast, Function, STUCK_AFTER};
+use crate::lock::lock;
+use crate::router::Router;
+
+/// About the memory of a cast's process.
+const PROCESS: usize = 6 << 10;
+
+/// The log has the number of dropped casts this long after the first of them.
+const COUNTED_FOR: Duration = Duration::from_secs(5);
+
+const FIX: &str = "find what that function waits for, or raise max_mailboxes";
+
+/// How many dropped casts of each function and sender the log lacks.
+#[derive(Default)]
+pub(super) struct Unlogged(Mutex<BTreeMap<(Function, Atom), u64>>);
+
+/// `None`: the cast is dropped. Its sender doesn't learn that.
+pub(super) fn admit(router: &Arc<Router>, sender: &Arc<Account>, call: &Call) -> Option<Cast> {
+    let function = Function(call.name.clone(), call.args.count);
+    let size = call.args.size.saturating_add(PROCESS);
+    let dropped = match sender.admit_cast(&function, size) {
+        Ok(cast) => return Some(cast),
+        Err(dropped) => dropped,
+    };
+
+    let sender = sender.node();
+    if dropped == 1 {
+        tracing::warn!(
+            "dropping casts · from {sender:?} · max_mailboxes is used up, and {function} has finished \
+             none for {STUCK_AFTER:?} · {FIX}"
+        );
+    }
+    let mut unlogged = lock(&router.exports.unlogged.0);
+    if unlogged.is_empty() {
+        let count = log_count(Arc::clone(router));
+        router.life.spawn("counting dropped casts", count);
+    }
+    *unlogged.entry((function, sender.clone())).or_default() += 1;
+    None
+}
+
+async fn log_count(router: Arc<Router>) {
+    /// Also logs when the node stops meanwhile.
+    struct Due(Arc<Router>);
+
+    impl Drop for Due {
+        fn drop(&mut self) {
+            let unlogged = mem::take(&mut *lock(&self.0.exports.unlogged.0));
+            for ((function, sender), count) in unlogged {
+                tracing::warn!("dropped {count} casts of {function} · from {sender:?} · {FIX}");
+            }
+        }
+    }
+
+    let _due = Due(router);
+    sleep(COUNTED_FOR).await;
+}
+
+/// `{What, Fix}` for `doctor`, for each function and sender whose flood isn't worked off.
+pub(super) fn losses(router: &Router) -> Vec<Term> {
+    let losses = router.budget.dropped_casts().into_iter();
+    Vec::from_iter(losses.map(|(function, sender, count)| {
+        let what = format!(
+            "it has dropped {count} casts of {}, because max_mailboxes was used up and {function} finished none for {STUCK_AFTER:?}",
+            sender.as_str()
+        );
+        term!({(what.as_str()), (FIX)})
+    }))
+}
