@@ -8,8 +8,6 @@ use serde::{Deserialize, Serialize};
 pub(crate) enum Figure {
     /// Small messages from one sender.
     OneWay,
-    /// Small messages from eight senders to one receiver.
-    OneWay8,
     /// Round trips between two processes.
     PingPong,
     /// Binaries of 64 KiB.
@@ -20,8 +18,6 @@ pub(crate) enum Figure {
     Call,
     /// Calls of a `gen_server` from eight processes.
     Call8,
-    /// Calls of a `gen_server` from 100 processes.
-    Call100,
     /// Connections, one after another.
     Connect,
     /// Round trips while another process sends binaries of 100 MB.
@@ -61,13 +57,11 @@ pub(crate) enum Kind {
 impl Figure {
     pub(crate) const ALL: &[Self] = &[
         Self::OneWay,
-        Self::OneWay8,
         Self::PingPong,
         Self::Bin64k,
         Self::Bin16m,
         Self::Call,
         Self::Call8,
-        Self::Call100,
         Self::Connect,
         Self::Transfer,
         Self::Idle,
@@ -78,13 +72,11 @@ impl Figure {
     pub(crate) const fn name(self) -> &'static str {
         match self {
             Self::OneWay => "oneway",
-            Self::OneWay8 => "oneway8",
             Self::PingPong => "pingpong",
             Self::Bin64k => "bin64k",
             Self::Bin16m => "bin16m",
             Self::Call => "call",
             Self::Call8 => "call8",
-            Self::Call100 => "call100",
             Self::Connect => "connect",
             Self::Transfer => "transfer",
             Self::Idle => "idle",
@@ -96,13 +88,11 @@ impl Figure {
     pub(crate) const fn title(self) -> &'static str {
         match self {
             Self::OneWay => "Small messages",
-            Self::OneWay8 => "Small messages of 8 senders",
             Self::PingPong => "Round trip",
             Self::Bin64k => "Binaries of 64 KiB",
             Self::Bin16m => "Binaries of 16 MiB",
             Self::Call => "Calls of a `gen_server`",
             Self::Call8 => "Calls by 8 callers",
-            Self::Call100 => "Calls by 100 callers",
             Self::Connect => "Connect and handshake",
             Self::Transfer => "Round trip (p99) during transfers of 100 MB",
             Self::Idle => "Memory of an idle connection",
@@ -112,10 +102,10 @@ impl Figure {
 
     pub(crate) const fn unit(self) -> &'static str {
         match self {
-            Self::OneWay | Self::OneWay8 => "M/s",
+            Self::OneWay => "M/s",
             Self::PingPong | Self::Connect => "µs",
             Self::Bin64k | Self::Bin16m => "GB/s",
-            Self::Call | Self::Call8 | Self::Call100 => "k/s",
+            Self::Call | Self::Call8 => "k/s",
             Self::Transfer => "× that without",
             Self::Idle => "KiB",
             Self::Overload => "share of the capacity",
@@ -135,10 +125,6 @@ impl Figure {
                 senders: 1,
                 size: 0,
             },
-            Self::OneWay8 => Kind::Stream {
-                senders: 8,
-                size: 0,
-            },
             Self::Bin64k => Kind::Stream {
                 senders: 1,
                 size: 64 << 10,
@@ -150,7 +136,6 @@ impl Figure {
             Self::PingPong => Kind::RoundTrip,
             Self::Call => Kind::Call { callers: 1 },
             Self::Call8 => Kind::Call { callers: 8 },
-            Self::Call100 => Kind::Call { callers: 100 },
             Self::Connect => Kind::Connect,
             Self::Transfer => Kind::Transfer,
             Self::Idle => Kind::Idle,
@@ -163,13 +148,11 @@ impl Figure {
     pub(crate) const fn counts(self) -> (u64, u64) {
         match self {
             Self::OneWay => (40_000, 4_000_000),
-            Self::OneWay8 => (5_000, 500_000),
             Self::PingPong => (2_000, 100_000),
             Self::Bin64k => (800, 60_000),
             Self::Bin16m => (6, 240),
             Self::Call => (2_000, 100_000),
             Self::Call8 => (500, 25_000),
-            Self::Call100 => (100, 5_000),
             Self::Connect => (20, 100),
             // Round trips before the transfers.
             Self::Transfer => (3_000, 3_000),

@@ -9,6 +9,7 @@
 
 mod agent_page;
 mod bytes;
+mod callers;
 mod certificates;
 mod codec_page;
 mod counted;
@@ -40,6 +41,7 @@ fn main() -> ExitCode {
             Some([section, report]) => page::run(section, report),
             _ => Err(anyhow::anyhow!("usage: page SECTION REPORT")),
         },
+        Some("callers") => callers::run(args.get(1..).unwrap_or_default()),
         Some("counted") => counted::run(),
         _ => measure(&args),
     };

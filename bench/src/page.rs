@@ -6,7 +6,7 @@ use anyhow::{Context as _, Result, bail};
 use serde::de::DeserializeOwned;
 
 use crate::stats::{median, spread};
-use crate::{agent_page, codec_page, machine, summary, wire_page};
+use crate::{agent_page, callers, codec_page, machine, summary, wire_page};
 
 const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/RESULTS.md");
 const OVERVIEW: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/performance.md");
@@ -16,13 +16,14 @@ const END: &str = "<!-- end -->";
 /// report was measured, because the page names this machine.
 pub(crate) fn run(section: &str, report: &str) -> Result<()> {
     let (measured_on, table) = match section {
+        "callers" => callers::table(&read(report)?),
         "wire" => wire_page::tables(&read(report)?),
         "codec" => codec_page::tables(&read(report)?),
         "agent" => (
             format!("{}; {}", machine::processor(), machine::otp()),
             agent_page::tables(&read(report)?),
         ),
-        other => bail!("there is no section {other:?}: wire, codec, agent"),
+        other => bail!("there is no section {other:?}: callers, wire, codec, agent"),
     };
     let page = fs::read_to_string(PAGE).context(PAGE)?;
     let table = format!("Measured {} on {measured_on}.\n\n{table}", machine::today());
@@ -117,7 +118,7 @@ mod tests {
     #[test]
     fn the_page_has_a_place_for_every_table() {
         let page = fs::read_to_string(PAGE).unwrap();
-        for section in ["wire", "codec", "agent"] {
+        for section in ["callers", "wire", "codec", "agent"] {
             replaced(&page, section, "").unwrap();
         }
     }

@@ -56,11 +56,16 @@ const SOURCES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/peers");
 impl Place {
     /// Compiles what `pairs` need, and starts EPMD.
     pub(crate) fn new(pairs: &[Pair]) -> Result<Self> {
+        let place = Self::without_peers(pairs.iter().any(|pair| pair.tls))?;
+        compile(pairs, &place.folder)?;
+        Ok(place)
+    }
+
+    /// Starts EPMD, and makes certificates if `tls`.
+    pub(crate) fn without_peers(tls: bool) -> Result<Self> {
         let folder = std::env::temp_dir().join(format!("trunkline-bench-{}", std::process::id()));
         std::fs::create_dir_all(&folder)?;
-        compile(pairs, &folder)?;
-        let speak = pairs.iter().any(|pair| pair.tls);
-        let tls = speak.then(|| certificates::make(&folder)).transpose()?;
+        let tls = tls.then(|| certificates::make(&folder)).transpose()?;
         let epmd_port = free_port()?;
         let epmd = Command::new("epmd")
             .args(["-port", &epmd_port.to_string()])
@@ -106,12 +111,44 @@ impl Place {
             }
             command.env("BENCH_TLS", options);
         }
+        self.run(command, format!("{peer:?} {name}"))
+    }
+
+    /// Starts `peers/callers.exs`, and waits for it. Only its own dials connect it.
+    pub(crate) fn start_elixir(&self, name: &str) -> Result<Process> {
+        let mut flags = "-start_epmd false -connect_all false".to_owned();
+        if let Some(options) = &self.tls {
+            flags += &format!(
+                " -proto_dist inet_tls -ssl_dist_optfile {}",
+                options.display()
+            );
+        }
+        let mut command = Command::new("elixir");
+        command.args(["--name", name, "--cookie", COOKIE, "--erl", &flags]);
+        command.arg(Path::new(SOURCES).join("callers.exs"));
+        let mut process = self.run(command, name.to_owned())?;
+        process.until_ready()?;
+        Ok(process)
+    }
+
+    /// Starts the Rust service, and waits for it. `BENCH_SERVICE` names another build of this program.
+    pub(crate) fn start_service(&self, name: &str) -> Result<Process> {
+        let own = std::env::current_exe()?.into_os_string();
+        let mut command = Command::new(std::env::var_os("BENCH_SERVICE").unwrap_or(own));
+        command.args(["peer", "service", Flavour::Multi.name(), name]);
+        command.envs(self.tls.iter().map(|options| ("BENCH_TLS", options)));
+        let mut process = self.run(command, name.to_owned())?;
+        process.until_ready()?;
+        Ok(process)
+    }
+
+    fn run(&self, mut command: Command, what: String) -> Result<Process> {
         command
             .env("ERL_EPMD_PORT", self.epmd_port.to_string())
             .env("BENCH_COOKIE", COOKIE)
             .env("ERL_CRASH_DUMP_BYTES", "0")
             .env("HOME", &self.folder);
-        Process::start(command, format!("{peer:?} {name}"))
+        Process::start(command, what)
     }
 
     /// A folder that is removed after the run.

@@ -60,10 +60,14 @@ const EXCERPTS: [Excerpt; 2] = [
         ],
     },
     Excerpt {
-        section: "wire",
-        titles: "Median | better | Trunkline | OTP",
-        columns: &[0, 1, 2, 4],
-        rows: &["Small messages,", "Round trip,", "Calls of a `gen_server`"],
+        section: "callers",
+        titles: "Per second | Rust service | BEAM node",
+        columns: &[0, 1, 2],
+        rows: &[
+            "1,000 structs and back, `call`",
+            "A small map and back, `call`",
+            "1 MiB to the service",
+        ],
     },
 ];
 

@@ -14,16 +14,26 @@ pub(crate) fn run(rest: &[String]) -> Result<()> {
     setup::run()?;
     match rest.first().map(String::as_str) {
         None => {
+            callers(&[])?;
             codec()?;
             wire(&[])?;
             agent()
         }
+        Some("callers") => callers(&rest[1..]),
         Some("codec") => codec(),
         Some("wire") => wire(&rest[1..]),
         Some("agent") => agent(),
         Some("counted") => shown(built("counted").arg("counted")),
-        Some(other) => bail!("there is no step {other:?}: codec, wire, agent, counted"),
+        Some(other) => bail!("there is no step {other:?}: callers, codec, wire, agent, counted"),
     }
+}
+
+/// `rest` goes to the harness, as `--rounds 9`.
+fn callers(rest: &[String]) -> Result<()> {
+    let report = report("callers")?;
+    let mut bench = built("release");
+    shown(bench.args(["callers", "--json"]).arg(&report).args(rest))?;
+    write_table("callers", &report)
 }
 
 /// The pairs that the table shows.

@@ -2,6 +2,7 @@
 
 mod raw;
 mod rust;
+mod service;
 mod tokio;
 
 use std::io::{BufRead as _, Write as _};
@@ -26,6 +27,7 @@ pub(crate) fn run(args: &[String]) -> Result<()> {
     let runtime = runtime(Flavour::parse(flavour)?)?;
     match kind.as_str() {
         "rust" => runtime.block_on(rust::run(name)),
+        "service" => runtime.block_on(service::run(name)),
         "tokio" => runtime.block_on(tokio::run()),
         _ => bail!("there is no peer {kind:?}"),
     }

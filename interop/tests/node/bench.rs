@@ -34,7 +34,7 @@ fn every_figure_has_a_row_for_each_pair_that_supports_it() {
         "otp-rust current",
         "otp",
     ];
-    for figure in ["oneway8", "call", "call8"] {
+    for figure in ["call", "call8"] {
         assert_eq!(rows(figure), nodes, "{printed}");
     }
     for figure in ["oneway", "pingpong", "bin64k", "bin16m", "connect"] {

@@ -17,13 +17,8 @@ use super::{commands, done, quantiles, say};
 use crate::line::Line;
 
 pub(super) async fn run(name: &str) -> Result<()> {
-    let mut facade = trunkline::Node::builder(name).cookie(cookie()?);
-    if let Some(tls) = tls()? {
-        facade = facade.tls(tls);
-    }
-    let facade = facade.atom_cache(std::env::var_os("BENCH_ATOM_CACHE").is_some());
-    let facade = facade.hidden().start_epmd(false);
-    let facade = facade.listen([Ipv4Addr::LOCALHOST.into()]).start().await?;
+    let facade = facade(name)?.atom_cache(std::env::var_os("BENCH_ATOM_CACHE").is_some());
+    let facade = facade.hidden().start().await?;
     let node = facade.core();
     tokio::spawn(echo(node.process(), atom!("echo")));
     tokio::spawn(echo(node.process(), atom!("store")));
@@ -37,6 +32,17 @@ pub(super) async fn run(name: &str) -> Result<()> {
         dialled.extend(nodes);
     }
     Ok(())
+}
+
+pub(super) fn facade(name: &str) -> Result<trunkline::NodeBuilder<Cookie>> {
+    let builder = trunkline::Node::builder(name).cookie(cookie()?);
+    let builder = builder
+        .start_epmd(false)
+        .listen([Ipv4Addr::LOCALHOST.into()]);
+    Ok(match tls()? {
+        Some(tls) => builder.tls(tls),
+        None => builder,
+    })
 }
 
 fn cookie() -> Result<String> {
