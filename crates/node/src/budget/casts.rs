@@ -81,6 +81,7 @@ impl Account {
 
         backlog.bytes += size;
         self.casts.fetch_add(size, Relaxed);
+        self.new_casts.fetch_add(size, Relaxed);
         Ok(Cast {
             function: function.clone(),
             charge: self.charge(size),

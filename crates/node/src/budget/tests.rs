@@ -178,3 +178,16 @@ async fn sender_with_little_waiting_loses_no_cast_however_many_peers_there_are()
     let few = Vec::from_iter(few);
     assert_eq!(few.iter().filter(|it| it.is_ok()).count(), 11);
 }
+
+#[tokio::test(start_paused = true)]
+async fn pause_is_as_long_as_the_casts_of_the_last_read_are_large() {
+    let budget = Budget::new(1 << 30);
+    let account = budget.account(&atom!("a@h"), FIRST);
+    let _messages = account.charge(1 << 30);
+    let _casts = account.admit_cast(&job("slow"), 40 * READ).unwrap();
+    for reads in [40, 1] {
+        let begun = Instant::now();
+        account.pause().await;
+        assert_eq!(begun.elapsed(), PAUSE * reads);
+    }
+}

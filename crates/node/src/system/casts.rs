@@ -19,7 +19,7 @@ const PROCESS: usize = 6 << 10;
 /// The log has the number of dropped casts this long after the first of them.
 const COUNTED_FOR: Duration = Duration::from_secs(5);
 
-const FIX: &str = "find what that function waits for, or raise max_mailboxes";
+const FIX: &str = "find what that function waits for; if it is only slow, send fewer casts or raise max_mailboxes";
 
 /// How many dropped casts of each function and sender the log lacks.
 #[derive(Default)]
