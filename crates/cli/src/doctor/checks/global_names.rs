@@ -1,5 +1,5 @@
-//! Whether linked members name the same owner of each `global` name. There is no finding where no
-//! name is registered.
+//! Whether linked members name the same owner of each `global` name, and where the singletons run.
+//! There is no finding where no name is registered.
 
 use std::time::Duration;
 
@@ -10,18 +10,22 @@ use trunkline_agent::health::global_names::{
     Comparison, MAX_NAMES, Table, Tables, Unread, compare, is_alive, read,
 };
 use trunkline_cluster::eval::Route;
-use trunkline_proto::NodeName;
+use trunkline_proto::{NodeName, some_of};
 
 use super::global::GLOBAL;
-use crate::console::output::list;
+use crate::console::output::{list, visible};
 use crate::doctor::cluster::{AT_ONCE, Cluster};
 use crate::doctor::examination::Examination;
 use crate::doctor::finding::Finding;
+use crate::doctor::member::Kind;
+
+/// At most this many singletons of one node are named.
+const SINGLETONS: usize = 20;
 
 pub(super) async fn check(exam: &Examination) -> Vec<Finding> {
     let cluster = &exam.cluster;
     if cluster.members.len() < 2 {
-        return Vec::new();
+        return singletons(cluster, &look(cluster).await);
     }
 
     let lives = |node: NodeName, pid: Pid| async move {
@@ -29,7 +33,23 @@ pub(super) async fn check(exam: &Examination) -> Vec<Finding> {
         let ask = async |route: Route<'_>| is_alive(route, pid.clone()).await;
         cluster.ask(&node, Duration::ZERO, ask).await.ok()
     };
-    findings(&compare(|| look(cluster), lives).await)
+    let found = compare(|| look(cluster), lives).await;
+    [findings(&found), singletons(cluster, &found.tables)].concat()
+}
+
+/// A line for each node with singletons, by that node's own table.
+fn singletons(cluster: &Cluster, tables: &Tables) -> Vec<Finding> {
+    let lines = tables.iter().filter_map(|(node, table)| {
+        let is_rust = matches!(cluster.members.get(node)?.kind, Kind::Rust(_));
+        let ids = table
+            .as_ref()
+            .ok()?
+            .singletons(|_| is_rust)
+            .remove(node.as_str())?;
+        let ids = some_of(SINGLETONS, ids.iter().map(|id| visible(id)));
+        Some(GLOBAL.ok(format!("singletons on {node}: {ids}")))
+    });
+    lines.collect()
 }
 
 /// Other checks report a member that doesn't. Another question would only cost another timeout.
