@@ -130,6 +130,15 @@ impl Note {
         Self::new(NoteKind::Fault { what, fix }, text)
     }
 
+    /// The part of its text that says what to do, if that is known.
+    pub(crate) fn fix(&self) -> &str {
+        match &self.kind {
+            NoteKind::Fault { fix, .. } => fix,
+            NoteKind::EmptyHost(host) | NoteKind::FailedHost(host) => &host.cure,
+            _ => "",
+        }
+    }
+
     /// Whether only the status shows the note. A new entry or host may take a moment, and the log
     /// has told how the node of an empty EPMD went.
     pub(crate) const fn is_only_for_status(&self) -> bool {

@@ -24,9 +24,12 @@ use trunkline::{Term, atom};
 use trunkline_cluster::eval::{Program, Route, millis, node_names};
 use trunkline_cluster::{ClusterEvent, NodeEnvironment};
 use trunkline_node::{Exception, Message, Process, RpcError};
-use trunkline_proto::NodeName;
+use trunkline_proto::{NodeName, Reason};
+use trunkline_reconcile::Event;
+use trunkline_reconcile::advice::Advice;
 
 use super::LiveEvents;
+use super::fold::Present;
 use super::record::{Record, newest};
 use super::{Store, now_ms};
 use crate::local_agent::LocalAgent;
@@ -34,6 +37,8 @@ use crate::state::LocalNode;
 
 /// No answer has more bytes of records.
 pub(super) const MAX_BYTES: usize = 512 << 10;
+/// Each answer repeats the present records, so they get fewer bytes: about 50 warnings.
+const MAX_PRESENT: usize = 32 << 10;
 /// No answer names more listed nodes.
 const MAX_LISTED: usize = 200;
 
@@ -92,6 +97,9 @@ pub(super) struct Answer {
     pub(super) first_ms: Option<u64>,
     pub(super) listed: Vec<String>,
     pub(super) records: Vec<Record>,
+    /// The records of any age whose fault the agent's status has now.
+    #[serde(default)]
+    pub(super) present: Vec<Record>,
 }
 
 impl Answer {
@@ -111,6 +119,7 @@ impl Answer {
             first_ms: store.shared(0).next().map(|it| it.at_ms),
             listed: Vec::new(),
             records: records.into_iter().cloned().collect(),
+            present: Vec::new(),
         }
     }
 }
@@ -122,9 +131,30 @@ pub(crate) fn answer(live: &LiveEvents, query: &[u8]) -> Vec<u8> {
     let listed = listed.iter().flatten().take(MAX_LISTED);
     let answer = Answer {
         listed: listed.map(ToString::to_string).collect(),
+        present: present(live),
         ..Answer::of(&live.store.borrow(), request, now_ms())
     };
     serde_json::to_vec(&answer).expect("all keys are strings")
+}
+
+fn present(live: &LiveEvents) -> Vec<Record> {
+    let cluster = &live.cluster;
+    let notes = cluster.notes().into_iter();
+    let notes = notes.map(|(source, note)| Event::Note { source, note }.to_string());
+    let present = Present {
+        status: &cluster.status(),
+        holds: &cluster.held_back(),
+        alarms: &live.health.alarms.active(),
+        notes: &Vec::from_iter(notes),
+    };
+    let code_of = |peer: &NodeName, reason: &Reason| {
+        let advice = cluster.advice(peer, reason);
+        advice.unwrap_or_else(|| Advice::of_dial(peer, reason)).code
+    };
+
+    let store = live.store.borrow();
+    let records = newest(present.among(store.shared(0), code_of), MAX_PRESENT);
+    records.into_iter().cloned().collect()
 }
 
 /// Answers nodes until `stop`, and returns the route for the unix socket.

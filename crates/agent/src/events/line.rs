@@ -26,6 +26,7 @@ pub(super) fn record(
 ) -> (Record, Readers) {
     let mut record = Record {
         text: cut(&event.to_string()),
+        fix: event.fix().into(),
         warning: event.is_warning() && !planned,
         planned,
         fact: fact(event, advice.as_ref()).map(Box::new),
@@ -42,7 +43,7 @@ pub(super) fn record(
                 record.peer = name(peer);
             }
             if let Some(advice) = advice {
-                record.text = cut(&advice.line(peer));
+                (record.text, record.fix) = (cut(&advice.line(peer)), advice.cure.into());
             }
         }
         // The suspension has a record of its own, with its whole length.
@@ -85,6 +86,11 @@ pub(super) fn record(
         }
         _ if timeline_kind(event) == "source" => record.code = "source".into(),
         _ => {}
+    }
+
+    // A line that is cut or replaced has lost it.
+    if !record.text.contains(&*record.fix) {
+        record.fix = Box::default();
     }
 
     let timeline = Some(timeline_kind(event));

@@ -1,7 +1,7 @@
 //! Asks all agents over the links that exist, and keeps their records with the offsets of their
 //! clocks.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::io;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
@@ -25,9 +25,6 @@ const LIMITS: WalkLimits = WalkLimits {
 /// A silent node is not asked again for this long, so that requests don't pile up on it or on its
 /// link.
 const SILENT_PAUSE_S: u64 = 30;
-
-/// An agent that is only silent has gone after this time. A busy node misses a round now and then.
-const GONE_AFTER: Duration = Duration::from_secs(2 * SILENT_PAUSE_S);
 
 /// The peers that may be asked through a node.
 type Links = Result<BTreeSet<NodeName>, Unasked>;
@@ -59,8 +56,8 @@ struct History {
     is_cut: bool,
     /// The time of the agent's oldest record by its own clock, if it told that.
     first_ms: Option<u64>,
-    /// When the agent last answered.
-    answered: Option<Instant>,
+    /// The records whose fault the agent's status had at its last answer. They may be older than `records`.
+    present: HashSet<Record>,
 }
 
 impl Merged {
@@ -142,10 +139,11 @@ impl Merged {
         let kept = history.records.first().map_or(u64::MAX, |it| it.at_ms);
         history.first_ms = answer.first_ms.map(|first| first.min(kept));
 
-        answer.records.iter_mut().for_each(phrases::add_fact);
+        let all = answer.records.iter_mut().chain(&mut answer.present);
+        all.for_each(phrases::add_keys);
         history.records.append(&mut answer.records);
         (history.run, history.next) = (answer.run, answer.next);
-        history.answered = Some(Instant::now());
+        history.present = answer.present.into_iter().collect();
         history.is_cut |= answer.cut;
         history.trim(share);
     }
@@ -159,7 +157,7 @@ impl Merged {
         let first_ms = records.first().map(|it| it.at_ms);
         let oldest = now_ms().saturating_sub(millis(self.span));
         records.retain(|it| it.at_ms >= oldest);
-        records.iter_mut().for_each(phrases::add_fact);
+        records.iter_mut().for_each(phrases::add_keys);
         let history = History {
             records,
             first_ms,
@@ -302,32 +300,31 @@ impl Merged {
         cut.map(|(node, _)| node).collect()
     }
 
-    /// The nodes whose agents have gone. If no agent answers, the files are all that is known.
-    fn gone(&self) -> BTreeSet<&str> {
-        let has_gone = |node, history: &History| match self.asked.get(node) {
-            Some(Ok(())) => false,
-            Some(Err(Unasked::Silent)) => {
-                history.answered.is_none_or(|at| at.elapsed() > GONE_AFTER)
-            }
-            _ => true,
-        };
-        let has_answer = self.has_answer();
-        let gone = self
-            .histories
-            .iter()
-            .filter(|(node, it)| has_answer && has_gone(*node, it));
-        gone.map(|(node, _)| node.as_str()).collect()
-    }
-
     fn seen(&self) -> Vec<Seen<'_>> {
         let mut all = Vec::new();
         for (node, history) in &self.histories {
-            for record in &history.records {
+            // A busy node misses a round now and then, and is then left alone for a while.
+            let is_linked = matches!(self.asked.get(node), Some(Ok(()) | Err(Unasked::Silent)));
+            let present = history.present.iter().filter(|_| is_linked);
+            let mut present = HashSet::<&Record>::from_iter(present);
+            let records = history.records.iter();
+            let records = Vec::from_iter(records.map(|record| (record, present.remove(record))));
+            // A present problem has an incident, however old its warning is.
+            let mut older = Vec::from_iter(present.into_iter().filter(|record| record.warning));
+            older.sort_by_key(|record| (record.at_ms, &record.text));
+
+            for (record, is_present) in older
+                .into_iter()
+                .map(|record| (record, true))
+                .chain(records)
+            {
                 let at = record.at_ms.saturating_add_signed(history.offset_ms);
-                all.push(Seen::new(node.as_str(), at, record));
+                let mut seen = Seen::new(node.as_str(), at, record);
+                seen.is_present = is_present;
+                all.push(seen);
             }
         }
-        fold::in_order(all, self.gone())
+        fold::in_order(all)
     }
 
     /// Every record, oldest first, by our clock.

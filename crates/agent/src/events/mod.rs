@@ -55,15 +55,17 @@ use crate::status::millis;
 pub(crate) struct LiveEvents {
     cluster: Cluster,
     node: String,
+    health: Arc<LiveHealth>,
     pub(crate) store: watch::Sender<Store>,
 }
 
 impl LiveEvents {
-    pub(crate) fn new(cluster: Cluster, node: String) -> Self {
+    pub(crate) fn new(cluster: Cluster, node: String, health: Arc<LiveHealth>) -> Self {
         let store = watch::Sender::default();
         Self {
             cluster,
             node,
+            health,
             store,
         }
     }
@@ -79,7 +81,6 @@ impl LiveEvents {
 /// Records events until `stop`, and answers other agents. Returns the route for the unix socket.
 pub(crate) fn start(
     live: &Arc<LiveEvents>,
-    health: Arc<LiveHealth>,
     node: &LocalNode,
     epmd_port: u16,
     env: &Env,
@@ -87,7 +88,7 @@ pub(crate) fn start(
     stop: &CancellationToken,
 ) -> Router {
     let writer = file::Writer::start(env, &live.node, epmd_port, live.store.clone());
-    let recorder = recorder::Recorder::new(Arc::clone(live), health, node.sampler(), writer);
+    let recorder = recorder::Recorder::new(Arc::clone(live), node.sampler(), writer);
     tasks.spawn(recorder.run(stop.clone()));
     exchange::serve(live, node, tasks, stop)
 }

@@ -1,5 +1,5 @@
-//! Gives a record without a fact the one that its sentence states. Agents up to 893593d6 wrote such
-//! records, and their files stay readable.
+//! Gives a record the keys that only its sentence states. Agents up to 893593d6 wrote no fact, and
+//! those up to 871d77f8 no fix. Their files stay readable.
 //!
 //! **This module is frozen.** Its phrases are those of the stored lines, whatever the log says
 //! today. A new line carries a [`Fact`], and needs nothing here.
@@ -10,7 +10,26 @@ use crate::health::code::DUPLICATE_NAME;
 
 const DUPLICATE: &str = "two nodes have the name ";
 
-pub(super) fn add_fact(record: &mut Record) {
+pub(super) fn add_keys(record: &mut Record) {
+    add_fact(record);
+    if record.fix.is_empty() {
+        record.fix = fix(record).unwrap_or_default().into();
+    }
+}
+
+fn fix(record: &Record) -> Option<&str> {
+    let is_fault = record.warning || record.event == Kind::Detached;
+    match record.fact.as_deref() {
+        Some(Fact::SourceNote) => {
+            let (note, _source) = record.text.rsplit_once(" · ")?;
+            Some(note.split_once(" · ").or_else(|| note.split_once("; "))?.1)
+        }
+        Some(Fact::TakenOut | Fact::CannotConnect { .. }) => record.text.splitn(3, " · ").nth(2),
+        _ => record.text.splitn(3, " · ").nth(2).filter(|_| is_fault),
+    }
+}
+
+fn add_fact(record: &mut Record) {
     if record.fact.is_some() {
         return;
     }
@@ -308,6 +327,37 @@ mod tests {
             ),
             json!({ "node": "b@h", "listed": true, "silent_ms": 5000 })
         );
+    }
+
+    #[test]
+    fn stored_warnings_give_their_fixes() {
+        for (is, warning, text, fix) in [
+            (
+                "missing",
+                true,
+                "3 of 4 are missing · web · check it",
+                "check it",
+            ),
+            (
+                "source_note",
+                true,
+                "h is skipped · rename it · web/dns",
+                "rename it",
+            ),
+            (
+                "source_note",
+                true,
+                "h is skipped; rename it · web/dns",
+                "rename it",
+            ),
+            ("other", false, "4 nodes listed · new: b@h · web", ""),
+        ] {
+            let fact = json!({ "is": is, "topology": "web" });
+            let stored = json!({ "at_ms": 0, "event": "log", "text": text, "warning": warning, "fact": fact });
+            let mut record = serde_json::from_value(stored).unwrap();
+            add_keys(&mut record);
+            assert_eq!(&*record.fix, fix);
+        }
     }
 
     #[test]

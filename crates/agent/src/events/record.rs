@@ -81,6 +81,9 @@ pub(super) struct Record {
     /// The line in the log, or OTP's reason for the end of a link.
     #[serde(default, skip_serializing_if = "is_unset")]
     pub(super) text: Box<str>,
+    /// The part of `text` that says what to do.
+    #[serde(default, skip_serializing_if = "is_unset")]
+    pub(super) fix: Box<str>,
     /// The code of an alarm or of the reason for `Detached`, or the incarnation of the node.
     #[serde(default, skip_serializing_if = "is_unset")]
     pub(super) code: Box<str>,
@@ -144,7 +147,7 @@ impl Record {
     pub(super) fn size(&self) -> usize {
         let dropped = self.dropped.as_ref().map_or(0, |it| 64 + it.node.len());
         let fact = self.fact.as_deref().map_or(0, Fact::size);
-        160 + self.peer.len() + self.text.len() + self.code.len() + dropped + fact
+        160 + self.peer.len() + self.text.len() + self.fix.len() + self.code.len() + dropped + fact
     }
 
     /// Whether a source lists the peer, or did so during this link.

@@ -1,7 +1,7 @@
 //! The records of this agent, in bounded memory.
 
 use std::borrow::Cow;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 
@@ -184,11 +184,24 @@ impl Store {
         serde_json::to_string(&batch).ok()
     }
 
-    /// The last loss of the link to each peer.
+    /// The last loss of the link to each peer. A peer has none if its last link ended unseen, with
+    /// the node or while no agent ran.
     pub(crate) fn last_losses(&self, now_ms: u64) -> BTreeMap<String, Loss> {
         let mut losses = BTreeMap::new();
+        let (mut has_gap, mut linked, mut unseen) = (false, BTreeSet::new(), BTreeSet::new());
         for record in self.shared(0).rev() {
-            if record.event == Kind::LinkDown && !losses.contains_key(&*record.peer) {
+            let peer = &*record.peer;
+            has_gap |= matches!(record.event, Kind::Detached | Kind::AgentStarted);
+            if matches!(record.event, Kind::LinkUp | Kind::LinkFound)
+                && linked.insert(peer)
+                && has_gap
+            {
+                unseen.insert(peer);
+            }
+            if record.event == Kind::LinkDown
+                && !losses.contains_key(peer)
+                && !unseen.contains(peer)
+            {
                 let loss = Loss {
                     ago_ms: now_ms.saturating_sub(record.at_ms),
                     reason: record.text.to_string(),
@@ -288,6 +301,20 @@ mod tests {
         ]);
         assert_eq!(lines.parse::<serde_json::Value>().unwrap(), expected);
         assert_eq!(store.timeline(&mut cursor, DAY_MS + 1), None);
+    }
+
+    #[test]
+    fn peer_whose_last_link_ended_unseen_has_no_last_loss() {
+        let mut store = Store::default();
+        store.prepend(vec![
+            link(1, Kind::LinkDown, "b@h"),
+            link(2, Kind::LinkUp, "b@h"),
+        ]);
+        assert_eq!(store.last_losses(9).len(), 1);
+        store.push(Record::new(3, Kind::AgentStarted), Readers::SHARED);
+        assert_eq!(store.last_losses(9).len(), 0);
+        store.push(link(4, Kind::LinkFound, "b@h"), Readers::SHARED);
+        assert_eq!(store.last_losses(9).len(), 1);
     }
 
     #[test]

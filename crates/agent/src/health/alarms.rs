@@ -107,6 +107,7 @@ impl Raised {
                         line: format!("alarm ({code}): {text} · {} · {cure}", place(&alarm)),
                         peer: alarm.peer.clone(),
                         text: text.clone(),
+                        fix: cure.clone(),
                         lasted: Duration::from_millis(alarm.lasted_ms),
                     });
                 }

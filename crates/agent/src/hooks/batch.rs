@@ -154,6 +154,7 @@ mod tests {
                 code,
                 peer: peer(),
                 text: line(),
+                fix: line(),
                 lasted,
                 line: line(),
             },
@@ -190,6 +191,7 @@ mod tests {
             code: "node_silent",
             peer: None,
             text: String::new(),
+            fix: String::new(),
             lasted: std::time::Duration::ZERO,
             line: "<!channel>\n\0".into(),
         };

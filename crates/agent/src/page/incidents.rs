@@ -1,6 +1,5 @@
 //! The event `incidents`: the last day from all agents, folded.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 use axum::body::Bytes;
@@ -30,6 +29,8 @@ const PAUSE_PER_NODE: Duration = Duration::from_millis(50);
 #[derive(Serialize)]
 struct Data<'a> {
     incidents: Vec<Row<'a>>,
+    /// The time of the newest incident that is left out.
+    cut_ms: Option<u64>,
     first_record_ms: Option<u64>,
     unasked: Vec<&'a str>,
     incomplete: Vec<&'a str>,
@@ -40,7 +41,6 @@ struct Row<'a> {
     #[serde(flatten)]
     incident: &'a Incident,
     open: bool,
-    lost: &'a BTreeSet<String>,
     last_stop_ms: Option<u64>,
 }
 
@@ -75,16 +75,20 @@ async fn ask(sampler: &Sampler, hops: Vec<NodeName>, query: String) -> Reply {
 
 fn data(merged: &Merged) -> Bytes {
     let mut incidents = merged.incidents(Deploys::Folded, MAX_EVENTS);
-    incidents.sort_by_key(|it| it.last_stop_ms.unwrap_or(it.at_ms));
-    let newest = &incidents[incidents.len().saturating_sub(MAX_INCIDENTS)..];
-    let rows = newest.iter().map(|incident| Row {
+    let time_of = |incident: &Incident| incident.last_stop_ms.unwrap_or(incident.at_ms);
+    incidents.sort_by_key(time_of);
+    let (older, newest) = incidents.split_at(incidents.len().saturating_sub(MAX_INCIDENTS));
+    let open = older
+        .iter()
+        .rfind(|incident| incident.is_open && incident.warning);
+    let rows = open.into_iter().chain(newest).map(|incident| Row {
         incident,
         open: incident.is_open,
-        lost: &incident.lost,
         last_stop_ms: incident.last_stop_ms,
     });
     let data = Data {
         incidents: rows.collect(),
+        cut_ms: older.last().map(time_of),
         first_record_ms: merged.first_ms(),
         unasked: merged.unasked().into_keys().map(NodeName::as_str).collect(),
         incomplete: Vec::from_iter(merged.incomplete().into_iter().map(NodeName::as_str)),
@@ -95,6 +99,22 @@ fn data(merged: &Merged) -> Bytes {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn list_says_where_it_is_cut() {
+        let pause = |n| serde_json::json!({ "at_ms": n * 60_000, "event": "paused" });
+        let answer = serde_json::json!({
+            "version": 1, "now_ms": now_ms(), "run": 1, "next": 1, "cut": false, "listed": [],
+            "records": Vec::from_iter((1..=MAX_INCIDENTS + 2).map(pause)),
+        });
+        let mut merged = Merged::new(DAY, MAX_BYTES);
+        merged.take(
+            &"a@h".parse().unwrap(),
+            Reply::of_json(answer.to_string().as_bytes(), 0),
+        );
+        let data = String::from_utf8(data(&merged).to_vec()).unwrap();
+        assert!(data.contains(r#""cut_ms":120000"#), "{data}");
+    }
 
     #[test]
     fn node_whose_older_records_are_left_out_is_named() {

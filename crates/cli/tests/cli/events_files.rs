@@ -28,6 +28,16 @@ fn files_of_ef7c4025_open_whole_and_tell_the_same_incidents() {
     open("ef7c4025");
 }
 
+#[test]
+fn files_of_893593d6_open_whole_and_tell_the_same_incidents() {
+    open("893593d6");
+}
+
+#[test]
+fn files_of_871d77f8_open_whole_and_tell_the_same_incidents() {
+    open("871d77f8");
+}
+
 fn open(commit: &str) {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR"));
     let folder = folder.join("tests/cli/events_files").join(commit);

@@ -41,32 +41,44 @@ impl Alert {
         matches!(self, Self::Repaired(_) | Self::DuplicateOver(_))
     }
 
-    /// The line in the log of the member `me`.
-    pub fn line(&self, me: &NodeName) -> String {
+    /// What to do about it. Empty for an end.
+    pub fn fix(&self) -> String {
         match self {
             Self::Broken { paths, causes } => {
                 let lookup = causes.first().map(|it| format!("{it}: {}", it.fix()));
                 let ports = "open the distribution port and EPMD's (4369) between these hosts";
                 let ports = (causes.len() < paths.len()).then(|| ports.to_owned());
-                format!(
-                    "{} can't connect, so the nodes can't all be in one cluster · {me} · {}",
-                    list(paths),
-                    Vec::from_iter(lookup.into_iter().chain(ports)).join("; for the other pairs, "),
-                )
+                return Vec::from_iter(lookup.into_iter().chain(ports)).join("; for the other pairs, ");
             }
+            Self::DialsByItself(_) => {
+                "repair the path; if a call of the application made the link, -kernel dist_auto_connect never prevents that"
+            }
+            Self::HeldBack(cause) => cause.fix(),
+            Self::Guest { .. } => "start that node with -hidden, or stop it",
+            Self::Duplicate(_, why) => why.cure(),
+            Self::Repaired(_) | Self::DuplicateOver(_) => "",
+        }
+        .to_owned()
+    }
+
+    /// The line in the log of the member `me`.
+    pub fn line(&self, me: &NodeName) -> String {
+        let fix = self.fix();
+        match self {
+            Self::Broken { paths, .. } => format!(
+                "{} can't connect, so the nodes can't all be in one cluster · {me} · {fix}",
+                list(paths)
+            ),
             Self::Repaired(paths) => format!("{} can connect again · {me}", list(paths)),
             Self::DialsByItself(path) => format!(
-                "this node was connected although {path} can't connect, so OTP has cut links between other nodes · {me} · \
-                 repair the path; if a call of the application made the link, -kernel dist_auto_connect never prevents that",
+                "this node was connected although {path} can't connect, so OTP has cut links between other nodes · {me} · {fix}",
             ),
-            Self::HeldBack(cause) => {
-                format!("a join is held back: {cause} · {me} · {}", cause.fix())
-            }
+            Self::HeldBack(cause) => format!("a join is held back: {cause} · {me} · {fix}"),
             Self::Guest { member, guest } => format!(
                 "{member} can't connect to the visible node {guest}, which no source lists, so OTP may cut links between \
-                 members · {me} · start that node with -hidden, or stop it"
+                 members · {me} · {fix}"
             ),
-            Self::Duplicate(name, why) => format!("{why} · {name} · {}", why.cure()),
+            Self::Duplicate(name, why) => format!("{why} · {name} · {fix}"),
             Self::DuplicateOver(name) => {
                 format!("two nodes no longer answer with this name · {name}")
             }

@@ -1,5 +1,5 @@
 // Replaces the agent's stream with a generated cluster. The query gives the number of nodes and the faults:
-// /?nodes=200&cookies&links&mailbox&draining&frozen&twins&address. With name=a@host-N each N is a node's number, and two names alternate.
+// /?nodes=200&cookies&links&mailbox&draining&frozen&twins&address&singletons&history. With name=a@host-N each N is a node's number, and two names alternate.
 window.fetch = async () => {
   const query = new URLSearchParams(location.search);
   const has = (fault) => query.has(fault);
@@ -78,6 +78,7 @@ window.fetch = async () => {
     mailbox_owner: "Elixir.Shop.Mailer",
     uptime_ms: 3e8 / (1 + n),
     otp_release: "27",
+    singletons: has("singletons") && n === 1 ? Array.from({ length: 20 }, (_, i) => `Shop.Worker${i}`) : [],
     health: has("links") && (n === 6 || n > 180) ? null : health(n),
   });
   const silent = (n) => ({ node: name(n), links: null });
@@ -94,7 +95,12 @@ window.fetch = async () => {
     const events = all.slice(1, 5).map((n) => ({ at_ms: at_ms + 300 * n, node: name(n), text: event }));
     return { at_ms, kind, warning: kind === "loss", text, events, omitted: Math.max(0, size - 5) };
   };
+  const history = Array.from({ length: has("history") ? 120 : 0 }, (_, i) => ({
+    ...incident(900 - i, "other", "the agent started", "started"),
+    warning: i % 10 === 0,
+  }));
   const incidents = [
+    ...history,
     incident(300, "join", `${name(0)} joined`, `connected to ${name(0)}`),
     incident(40, "source", `web lists ${size} nodes`, isLarge ? `listed ${name(77)}` : "listed"),
     incident(20, "loss", `${name(3)} heard nothing from ${name(0)} for 60 s; whole again after 4 s`, `lost ${name(0)} (net_tick_timeout)`),
@@ -104,7 +110,7 @@ window.fetch = async () => {
       const send = (event, data) => stream.enqueue(new TextEncoder().encode(`event: ${event}\ndata: ${JSON.stringify(data)}\n\n`));
       const repeat = (work, ms) => setInterval(work, ms) && work();
       send("timeline", timeline);
-      send("incidents", { incidents, unasked: has("links") ? [name(5)] : [], incomplete: has("links") ? [name(4)] : [] });
+      send("incidents", { incidents, cut_ms: history[0]?.at_ms, unasked: has("links") ? [name(5)] : [], incomplete: has("links") ? [name(4)] : [] });
       repeat(() => send("mesh", mesh()), 5000);
       repeat(() => send("status", status), 2000);
     },

@@ -161,3 +161,33 @@ fn frozen_and_ended_peers_are_named_and_only_what_lasts_is_open() -> Result<()> 
     browser.shows("#latest-title", "Open incident")?;
     browser.shows("#latest-text", &format!("to {}", name(b)))
 }
+
+#[test]
+fn singletons_have_their_node_and_a_repaired_cookie_is_over_beside_a_stopped_peer() -> Result<()> {
+    let lab = Lab::new()?;
+    let [a, b, c] = &[lab.host(1)?, lab.host(2)?, lab.host(3)?];
+    let (own, second) = (node(a)?, node(b)?);
+    let third = Otp::on(c, &name(c), "ANOTHERCOOKIE", &["+S", "1"])?;
+    own.eval(
+        "[yes = global:register_name({'Elixir.Highlander', Id}, spawn(timer, sleep, [infinity]))
+          || Id <- ['Elixir.Cron', {shard, <<\"hush\">>}, {shard, 2}]]",
+    )?;
+    let _agents = [agent(a, "", &[a, b, c])?, agent(b, "", &[a, b, c])?];
+    let browser = Browser::start(a)?;
+    browser.open(PAGE)?;
+    let singletons = "Cron, {:shard, _} ×2";
+    browser.shows("#singletons li", &format!("{}{singletons}", name(a)))?;
+    let doctor = Place::new(a, &name(a), COOKIE).say(&["doctor", "--all"])?;
+    let line = format!("singletons on {}: {singletons}", name(a));
+    assert!(doctor.out.contains(&line), "{doctor:?}");
+
+    browser.shows("#latest-text", &format!("{} cannot connect to", name(b)))?;
+    browser.shows("#latest-text", "give both nodes the same cookie")?;
+    second.signal(Signal::KILL);
+    drop(third);
+    let _third = node(c)?;
+    browser.shows("#events", "the cookies differ; over after ")?;
+    browser.shows("#latest-title", "Open incident")?;
+    browser.shows("#latest-text", &name(b))?;
+    browser.shows("#nodes", "not running")
+}

@@ -334,7 +334,7 @@ fn page_of_200_nodes_works_by_keyboard_and_shows_markup_as_text() -> Result<()> 
     browser.shows("#problems", "175 nodes → shop@10.20.0.81")?;
     // That node is frozen, and each of the others has a bad link to it.
     browser.shows("#nodes tr:first-child", "shop@10.20.0.81")?;
-    browser.press(&format!("{TAB}{TAB}wait"))?;
+    browser.press(&format!("{TAB}{TAB}cookie"))?;
     browser.until(node_rows, &json!(3))?;
     // The cursor starts on the worst link.
     browser.shows(
@@ -359,8 +359,6 @@ fn page_of_200_nodes_works_by_keyboard_and_shows_markup_as_text() -> Result<()> 
     browser.run("document.querySelector('#event-filter').focus()")?;
     browser.press("unicorn")?;
     browser.shows("#events", "matches the filter")?;
-    let refused = browser.run("document.body.innerHTML = '<b>'");
-    assert!(refused.is_err_and(|why| why.to_string().contains("TrustedHTML")));
 
     browser.resize(390, 844)?;
     browser.open(&format!("{PAGE}?nodes=5&cookies&links"))?;
@@ -406,11 +404,36 @@ fn page_of_200_nodes_works_by_keyboard_and_shows_markup_as_text() -> Result<()> 
         "#verdict",
         "4 of 4 nodes connected 1 draining · 1 stopped as planned",
     )?;
+    browser.open(&format!("{PAGE}?nodes=40&singletons&history&name={long}"))?;
+    browser.shows("#singletons li", "Shop.Worker19")?;
+    browser.audit()?;
+    let choose = |id: &str, value: &str| {
+        browser.run(&format!(
+            "const control = document.getElementById('{id}'); control.value = '{value}';
+             control.dispatchEvent(new Event('input', {{ bubbles: true }}))"
+        ))
+    };
+    choose("span", "24")?;
+    browser.shows("#unasked", "The list is cut")?;
+    browser.shows("#lanes", "Losses ≥ 1")?;
+    browser.until(rows, &json!(50))?;
+    browser.run("document.querySelector('#older').click()")?;
+    let is_in_view = "const [list, row] = ['#events', '#events li:nth-child(51)'].map(it => document.querySelector(it).getBoundingClientRect());
+        return row.top >= list.top && row.top < list.bottom";
+    browser.until(is_in_view, &json!(true))?;
+    choose("event-filter", "warning")?;
+    browser.until(rows, &json!(12))?;
+    let hide = "Object.defineProperty(document, 'hidden', { value: true });
+        document.dispatchEvent(new Event('visibilitychange')); return document.title";
+    assert_eq!(browser.run(hide)?, "Trunkline");
+
     browser.open(&format!("{PAGE}?nodes=5&draining"))?;
     browser.shows("#nodes tr:last-child", "stopped as planned")?;
     assert_eq!(
         browser.run("return document.querySelector('#attention').hidden")?,
         true
     );
+    let refused = browser.run("document.body.innerHTML = '<b>'");
+    assert!(refused.is_err_and(|why| why.to_string().contains("TrustedHTML")));
     Ok(())
 }

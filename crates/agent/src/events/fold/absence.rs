@@ -17,6 +17,9 @@ pub(super) const AFTERMATH: u64 = 600_000;
 /// What a return causes is recorded within this time.
 const RETURN: u64 = 10_000;
 
+/// A node of a healthy deploy is back within this time after its start, or after a failed dial.
+pub(super) const SOON: u64 = 60_000;
+
 pub(super) struct Absence<'a> {
     node: &'a str,
     /// When the first of its links was back.
@@ -70,6 +73,12 @@ impl<'a> Absence<'a> {
         {
             draft.conclude((End::Over(line.at), ", and no longer listed".to_owned()));
         }
+        if !draft.warning {
+            let is_routine = |line: &Seen<'_>| back.is_some_and(|back| back <= line.at + SOON);
+            draft
+                .explained
+                .retain(|seen| !(seen.is(Kind::Log) && seen.record.warning) || is_routine(seen));
+        }
         let follows = |seen: &&Seen<'_>| match seen.record.event {
             Kind::Detached | Kind::Crashed | Kind::AgentStopped => seen.at <= self.until,
             // After a restart within `SKEW`, the node's own records of its links are not paired
@@ -81,6 +90,25 @@ impl<'a> Absence<'a> {
         };
         draft.explained.extend(self.own.iter().filter(follows));
     }
+}
+
+/// The time for which the node of a planned `stop` ran again without a link, if that was long.
+pub(super) fn alone<'a>(stop: &Draft<'a>, all: All<'a>) -> Option<Draft<'a>> {
+    let (node, back) = stop
+        .subject
+        .zip(stop.end.whole_at())
+        .filter(|_| stop.cause == "planned")?;
+    let own = all.during(stop.at..=back).filter(|seen| seen.node == node);
+    let start = own.filter(|seen| seen.is(Kind::Restarted)).last()?;
+    (start.at + SOON <= back).then(|| Draft {
+        warning: true,
+        text: format!(
+            "{node} ran alone for {} after its restart",
+            words::time(back - start.at)
+        ),
+        core: vec![start],
+        ..Draft::new(start.at, "loss", "alone", End::Whole(back))
+    })
 }
 
 /// The ends of nodes that only their own agents recorded. While its node is down, an agent can't

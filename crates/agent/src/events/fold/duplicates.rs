@@ -6,7 +6,7 @@
 use super::causes::{bare_draft, outcome};
 use super::end::End;
 use super::losses::{CASCADE, Loss};
-use super::{All, Draft, SKEW, Seen, parts, words};
+use super::{All, Draft, SKEW, Seen, words};
 use crate::events::fact::Fact;
 use crate::events::record::{Kind, REPLACED};
 use crate::health::code::DUPLICATE_NAME;
@@ -75,7 +75,12 @@ impl<'a> Overlap<'a> {
         }
 
         let forgets = [Kind::AgentStarted, Kind::AgentStopped, Kind::Attached];
-        if is_end || seen.is_last || forgets.contains(&seen.record.event) {
+        let has_ceased = seen.is_last
+            && !self
+                .lines
+                .iter()
+                .any(|line| line.node == seen.node && line.is_present);
+        if is_end || has_ceased || forgets.contains(&seen.record.event) {
             self.reporters.retain(|node| *node != seen.node);
             self.until = seen.at;
         }
@@ -117,7 +122,7 @@ impl<'a> Overlap<'a> {
         // Further losses must not keep `--follow` waiting.
         draft.settled = self.first.at + CASCADE;
 
-        draft.fix = parts::of(self.first).fix;
+        draft.fix = self.first.fix();
         draft.conclude(match outcome(draft.at, fallen.iter(), all) {
             _ if !is_over => (End::Open, "; no end is recorded".to_owned()),
             (End::Open, missing) => (End::Unreported, missing),

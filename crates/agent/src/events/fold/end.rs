@@ -7,9 +7,9 @@ pub(super) enum End {
     Whole(u64),
     /// It was over at this time in another way. What doesn't last is over when it begins.
     Over(u64),
-    /// The agents have ceased to report its cause, and no record shows that it is over.
+    /// No agent's status has its cause, and no record shows when it ended.
     Unreported,
-    /// It lasts.
+    /// An agent's status still has its cause.
     Open,
 }
 

@@ -91,12 +91,11 @@ fn describe(draft: &mut Draft<'_>) {
     let nodes = BTreeSet::from_iter(draft.core.iter().map(|it| it.node));
     let agents = if nodes.len() == 1 { "agent" } else { "agents" };
     let nodes = words::nodes(nodes);
-    let line = parts::of(first);
     (draft.text, draft.fix) = match (first.record.event, first.fact()) {
         (Kind::AgentStarted, _) => (format!("the {agents} of {nodes} started"), ""),
         (Kind::AgentStopped, _) => (format!("the {agents} of {nodes} stopped"), ""),
         // The peer of such a line is healthy.
-        (_, Fact::KeptOut { why, .. }) => (format!("{nodes}: {why}"), line.fix),
+        (_, Fact::KeptOut { why, .. }) => (format!("{nodes}: {why}"), first.fix()),
         (_, Fact::CannotConnect { reason, why, .. }) => {
             failed_dials(&draft.core, &format!("({reason}): {why}"))
         }
@@ -105,14 +104,14 @@ fn describe(draft: &mut Draft<'_>) {
             let more = texts.len() - 1;
             let nodes = if more == 0 { &nodes } else { first.node };
             let text = format!("{nodes}: {}{}", statement(first), more_like_it(more));
-            (text, line.fix)
+            (text, first.fix())
         }
     };
 }
 
 /// A line without its fix, to follow the name of its reporter.
 fn statement(seen: Seen<'_>) -> String {
-    let Parts { what, place, .. } = parts::of(seen);
+    let Parts { what, place } = parts::of(seen);
     // The reader of an incident may be on another node.
     let what = what.replace("our own node", "that node");
     match seen.fact() {
@@ -133,7 +132,7 @@ fn failed_dials<'a>(lines: &[Seen<'a>], why: &str) -> (String, &'a str) {
         let Fact::CannotConnect { peer, .. } = seen.fact() else {
             continue;
         };
-        let first = || (BTreeSet::new(), parts::of(seen).fix);
+        let first = || (BTreeSet::new(), seen.fix());
         let (dialers, _) = peers.entry(&**peer).or_insert_with(first);
         dialers.insert(seen.node);
     }

@@ -16,7 +16,8 @@
 //! | `lines` | lines of the log |
 //! | `parts` | such a line without its fix |
 //! | `faults` | what such a line reports, and which record ends that |
-//! | `fates` | follows each fault to its end |
+//! | `fates` | finds the end of each fault |
+//! | `present` | the records whose fault an agent's status still has |
 //! | `end` | how an incident ended |
 //! | `routine` | the joins and lines that a deploy explains |
 //! | `words` | lists, counts and times in sentences |
@@ -32,6 +33,7 @@ mod losses;
 mod outages;
 mod parts;
 mod paths;
+mod present;
 mod removals;
 mod rest;
 mod routine;
@@ -49,6 +51,7 @@ use serde::Serialize;
 use trunkline_proto::control_chars::escape;
 
 use self::end::End;
+pub(super) use self::present::Present;
 use super::fact::Fact;
 use super::record::{Kind, Record};
 
@@ -99,12 +102,9 @@ pub struct Incident {
     pub events: Vec<Event>,
     /// How many more it has.
     pub omitted: usize,
-    /// Whether it lasts, by the word of an agent that has not gone.
+    /// Whether it lasts, by an agent's present status.
     #[serde(skip)]
     pub is_open: bool,
-    /// The peers whose links it has cost, while it is open.
-    #[serde(skip)]
-    pub lost: BTreeSet<String>,
     /// The time of the last stop, if it is a deploy.
     #[serde(skip)]
     pub last_stop_ms: Option<u64>,
@@ -127,9 +127,9 @@ pub(super) struct Seen<'a> {
     record: &'a Record,
     /// The record's position among the records of all nodes.
     index: usize,
-    /// Whether its agent has gone: it gives no answer, while others do.
-    is_gone: bool,
-    /// Whether it is the last record of such an agent.
+    /// Whether the status of its agent still has the fault that it tells.
+    pub(super) is_present: bool,
+    /// Whether it is the last record of its agent.
     is_last: bool,
 }
 
@@ -141,7 +141,7 @@ impl<'a> Seen<'a> {
             at: at.min(u64::MAX / 4),
             record,
             index: 0,
-            is_gone: false,
+            is_present: false,
             is_last: false,
         }
     }
@@ -161,6 +161,14 @@ impl<'a> Seen<'a> {
 
     fn peer(&self) -> &'a str {
         &self.record.peer
+    }
+
+    fn fix(&self) -> &'a str {
+        &self.record.fix
+    }
+
+    fn is_present_warning(&self) -> bool {
+        self.is_present && self.record.warning
     }
 
     fn fact(&self) -> &'a Fact {
@@ -185,15 +193,13 @@ impl<'a> Seen<'a> {
     }
 }
 
-/// Sorts by time. Records of the same millisecond keep their order. The agents of `gone` give no
-/// answer.
-pub(super) fn in_order<'a>(mut all: Vec<Seen<'a>>, gone: BTreeSet<&str>) -> Vec<Seen<'a>> {
+/// Sorts by time. Records of the same millisecond keep their order.
+pub(super) fn in_order(mut all: Vec<Seen<'_>>) -> Vec<Seen<'_>> {
     all.sort_by_key(|it| it.at);
-    let mut unmarked = gone.clone();
+    let mut nodes = BTreeSet::new();
     for (index, seen) in all.iter_mut().enumerate().rev() {
         seen.index = index;
-        seen.is_gone = gone.contains(seen.node);
-        seen.is_last = unmarked.remove(seen.node);
+        seen.is_last = nodes.insert(seen.node);
     }
     all
 }
@@ -265,6 +271,23 @@ impl Draft<'_> {
         self.text += &clause;
     }
 
+    /// A loss without a recorded end is open only while a status has it, or has the warning with its
+    /// fix. A present warning that it doesn't show as open becomes an incident of its own.
+    fn compare_with_present(&mut self) {
+        let confirms =
+            |seen: &Seen<'_>| seen.is_present && (self.fix.is_empty() || seen.record.warning);
+        if self.end == End::Open && !self.core.iter().chain(&self.explained).any(confirms) {
+            self.end = End::Unreported;
+        }
+        if !self.is_open_warning() {
+            self.explained.retain(|seen| !seen.is_present_warning());
+        }
+    }
+
+    fn is_open_warning(&self) -> bool {
+        self.warning && self.end == End::Open
+    }
+
     fn finish(mut self, events: usize) -> Incident {
         if self.end == End::Open && !self.fix.is_empty() {
             self.text += &format!(" · {}", self.fix);
@@ -277,11 +300,6 @@ impl Draft<'_> {
         let shown = all
             .values()
             .skip(self.last_stop.map_or(0, before).min(omitted));
-        let is_open = self.end == End::Open && self.core.iter().any(|it| !it.is_gone);
-        let lost = self
-            .core
-            .iter()
-            .filter(|it| is_open && it.is(Kind::LinkDown));
         Incident {
             at_ms: self.at,
             kind: self.kind,
@@ -292,8 +310,7 @@ impl Draft<'_> {
             over_after_ms: self.end.over_at().map(after),
             events: shown.take(events).map(|it| it.event()).collect(),
             omitted,
-            is_open,
-            lost: lost.map(|it| it.peer().to_owned()).collect(),
+            is_open: self.end == End::Open,
             last_stop_ms: self.last_stop,
             last_ms: self.core.iter().map(|it| it.at).fold(self.at, u64::max),
             settled_ms: self.settled,
@@ -313,12 +330,15 @@ pub(super) fn fold<'a>(seen: &'a [Seen<'a>], deploys: Deploys, events: usize) ->
     let mut bursts = losses::bursts(losses);
     drafts.extend(paths::take(&mut bursts, all));
     drafts.extend(bursts.into_iter().flat_map(|it| causes::explain(it, all)));
+    let alone = drafts.iter().filter_map(|stop| absence::alone(stop, all));
+    drafts.extend(Vec::from_iter(alone));
     for rule in [
         rest::pauses,
         absence::unwitnessed,
         rest::joins,
         lines::lines,
     ] {
+        drafts.iter_mut().for_each(Draft::compare_with_present);
         let mut is_used = vec![false; seen.len()];
         for used in drafts
             .iter()

@@ -10,7 +10,7 @@ use super::causes::{self, GLOBAL_GIVES_UP, are_cuts, bare_draft, outcome, whole_
 use super::end::End;
 use super::faults::ends_path;
 use super::losses::{CASCADE, Loss};
-use super::{All, Draft, SKEW, Seen, parts, words};
+use super::{All, Draft, SKEW, Seen, words};
 use crate::events::fact::{Fact, Text};
 use crate::events::record::Kind;
 
@@ -119,7 +119,7 @@ impl<'a> Fault<'a> {
         // Repeated cuts must not keep `--follow` waiting.
         draft.settled = line.at + CASCADE;
 
-        draft.fix = parts::of(*line).fix;
+        draft.fix = line.fix();
         let horizon = draft.end.whole_at().unwrap_or_else(|| self.last_cut()) + AFTERMATH;
         let repaired = self.repaired(u64::MAX, all);
         draft.conclude(self.outcome(draft.at, repaired, all));

@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
+use super::absence::SOON;
 use super::{All, Draft, SKEW, Seen};
 use crate::events::fact::Fact;
 use crate::events::record::Kind;
@@ -53,6 +54,7 @@ impl<'a, 'b> Routine<'a, 'b> {
     /// Whether the deploy explains each record of `draft`.
     pub(super) fn explains(&self, draft: &Draft<'_>) -> bool {
         matches!(draft.cause, "agent" | "log" | "join")
+            && !draft.is_open_warning()
             && self.times.contains(&draft.at)
             && draft.core.iter().all(|it| self.has(*it))
     }
@@ -98,6 +100,16 @@ impl<'a, 'b> Routine<'a, 'b> {
             None => is_going(node) && seen.at + LEAD / 4 >= self.first_stop,
         };
 
+        let is_soon_linked = |node: &str| {
+            let mut backs = self.stops_of(node).filter_map(|stop| stop.end.whole_at());
+            let back = self
+                .joined
+                .get(node)
+                .copied()
+                .or_else(|| backs.find(|back| seen.at <= back + LEAD / 4));
+            back.is_some_and(|back| back <= seen.at + SOON)
+        };
+
         match seen.fact() {
             Fact::Listed { added, absent, .. } => {
                 let is_empty = added.is_empty() && absent.is_empty();
@@ -109,7 +121,9 @@ impl<'a, 'b> Routine<'a, 'b> {
             | Fact::Disconnected { peer } => is_going(peer),
             Fact::Left { .. } | Fact::TakenOut => is_going(seen.node),
             // A failed dial has a `peer` only if its reason passes by itself.
-            Fact::CannotConnect { peer, .. } => !seen.peer().is_empty() && is_unready(peer),
+            Fact::CannotConnect { peer, .. } => {
+                !seen.peer().is_empty() && is_unready(peer) && is_soon_linked(peer)
+            }
             Fact::Unhealthy { peer, .. } | Fact::Healthy { peer, .. } => is_unready(peer),
             fact if is_without_self(fact) => {
                 let mut later = self.own_facts(seen.node, seen.at..=*self.times.end());

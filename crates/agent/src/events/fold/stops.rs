@@ -144,7 +144,6 @@ mod tests {
             records
                 .map(|(node, it)| Seen::new(node, it.at_ms, it))
                 .collect(),
-            [].into(),
         );
         let incidents = fold(&seen, Deploys::Folded, 5).into_iter();
         incidents
@@ -201,7 +200,7 @@ mod tests {
         assert_eq!(
             told,
             [
-                "log: a and c: the node ended with signal 9 · b",
+                "log: a and c: the node ended with signal 9 · b; no longer reported",
                 "planned: b stopped in order"
             ]
         );

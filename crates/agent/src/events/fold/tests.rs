@@ -58,6 +58,7 @@ fn of_earlier_agent(ms: u64, fact: Fact, text: &str) -> String {
     };
     let mut record = serde_json::to_value(written(0, &ClusterEvent::Engine(like))).unwrap();
     (record["fact"], record["text"]) = (serde_json::to_value(fact).unwrap(), text.into());
+    record["fix"] = text.splitn(3, " · ").nth(2).unwrap_or_default().into();
     recorded(ms, "a", &serde_json::from_value(record).unwrap())
 }
 
@@ -167,19 +168,49 @@ fn fold_with(records: &[(&str, Record)], deploys: Deploys) -> Vec<Incident> {
     fold_without(&[], records, deploys)
 }
 
-/// The agents of `gone` give no answer.
-fn fold_without(gone: &[&str], records: &[(&str, Record)], deploys: Deploys) -> Vec<Incident> {
-    let seen = records
-        .iter()
-        .map(|(node, it)| Seen::new(node, it.at_ms, it));
-    let gone = gone.iter().copied().collect();
-    fold(&in_order(seen.collect(), gone), deploys, 5)
+/// The status of each agent has all its faults, except that those of `quiet` have none.
+fn fold_without(quiet: &[&str], records: &[(&str, Record)], deploys: Deploys) -> Vec<Incident> {
+    let seen = records.iter().map(|(node, record)| Seen {
+        is_present: !quiet.contains(node) && is_unended(node, record, records),
+        ..Seen::new(node, record.at_ms, record)
+    });
+    fold(&in_order(seen.collect()), deploys, 5)
+}
+
+/// Whether the record is a loss or a fault, and no later record shows its end.
+fn is_unended(node: &str, record: &Record, all: &[(&str, Record)]) -> bool {
+    let later = all.iter().filter(|(_, later)| later.at_ms > record.at_ms);
+    let ends_alarm = |(own, later): &(&str, Record)| {
+        let is_lost = later.event == Kind::LinkDown && later.peer == record.peer;
+        let is_stalled = *record.code == *"link_stalled";
+        *own == node && (later.event == Kind::AgentStarted || is_lost && is_stalled)
+    };
+    if record.event == Kind::Alarm && later.clone().any(ends_alarm) {
+        return false;
+    }
+
+    let is_ended = |fault: &faults::Fault<'_>| {
+        let later = later
+            .clone()
+            .filter(|(own, _)| *own == node || fault.is_shared());
+        let mut ends = later.flat_map(|(own, later)| faults::Ended::by(Seen::new(own, 0, later)));
+        ends.any(|(end, _)| end.has(*fault))
+    };
+    let own = match record.event {
+        Kind::LinkDown => vec![faults::Fault::Unlinked(&record.peer)],
+        _ => faults::Fault::of(Seen::new(node, 0, record)),
+    };
+    !own.iter().all(is_ended)
 }
 
 /// The texts of the incidents, with `!` before each warning.
 fn texts(records: &[(&str, Record)]) -> Vec<String> {
+    texts_without(&[], records)
+}
+
+fn texts_without(quiet: &[&str], records: &[(&str, Record)]) -> Vec<String> {
     let line = |it: Incident| format!("{}{}", if it.warning { "! " } else { "" }, it.text);
-    fold_with(records, Deploys::Folded)
+    fold_without(quiet, records, Deploys::Folded)
         .into_iter()
         .map(line)
         .collect()
@@ -510,8 +541,7 @@ fn unrelated_incidents_stay_apart() {
 
 #[test]
 fn planned_stop_is_no_warning_unless_it_costs_other_links() {
-    let stop =
-        "0 a closed b planned; 0 b disconnect a leaving; 1 c closed b; 500 a cannot_connect b";
+    let stop = "0 a closed b planned; 0 b disconnect a leaving; 1 c closed b";
     check(stop, &["b stopped in order"]);
     check(
         &format!("{stop}; 5 a disconnect c; 900 a link_up c"),

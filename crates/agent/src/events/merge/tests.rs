@@ -176,22 +176,32 @@ async fn frozen_node_is_asked_on_two_ways_and_then_left_alone() {
     assert_eq!(rounds(|_| true).await, first);
 }
 
-#[tokio::test(start_paused = true)]
-async fn silent_agent_has_gone_only_after_a_minute_and_a_missing_one_at_once() {
-    let mut merged = Merged::new(HOUR, 1 << 20);
-    let now = now_ms();
-    let mut round = |answering: &[&str]| {
-        merged.begin_round();
-        for node in answering {
-            ask(&mut merged, node, &store([now]), [now, now]);
-        }
-        merged.take(&name("silent"), Unasked::Silent.into());
-        merged.take(&name("stopped"), Unasked::NoAgent.into());
-        Vec::from_iter(merged.gone()).join(" ")
+#[test]
+fn warning_of_any_age_is_open_while_its_agent_has_it_as_present_and_can_be_reached() {
+    let warning = Record {
+        text: "down · web/dns · repair it".into(),
+        warning: true,
+        ..Record::new(5, Kind::Log)
     };
-    assert_eq!(round(&["a", "silent", "stopped", "apart"]), "");
-    assert_eq!(round(&["a"]), "apart@h stopped@h");
-    tokio::time::advance(Duration::from_secs(61)).await;
-    assert_eq!(round(&["a"]), "apart@h silent@h stopped@h");
-    assert_eq!(round(&[]), "");
+    let mut merged = Merged::new(HOUR, 1 << 20);
+    let answer = Answer {
+        present: vec![warning],
+        ..Answer::default()
+    };
+    let reply = Reply {
+        links: None,
+        answer: Ok(answer),
+        between: [0; 2],
+    };
+    merged.take(&name("a"), reply);
+    let [open] = &merged.incidents(Deploys::Folded, 1)[..] else {
+        panic!("not one incident");
+    };
+    assert!(open.is_open && open.text.ends_with("repair it"), "{open:?}");
+
+    for (why, incidents) in [(Unasked::Silent, 1), (Unasked::NoAgent, 0)] {
+        merged.begin_round();
+        merged.take(&name("a"), why.into());
+        assert_eq!(merged.incidents(Deploys::Folded, 1).len(), incidents);
+    }
 }

@@ -5,10 +5,10 @@ import { duration } from "./figures.js";
 import { drawGraph } from "./graph.js";
 import { drawMatrix } from "./matrix.js";
 import { combine } from "./model.js";
-import { drawNodes, toggleAllNodes } from "./nodes.js";
+import { drawNodes, drawSingletons, toggleAllNodes } from "./nodes.js";
 import { connect, signIn } from "./stream.js";
 import { drawSummary } from "./summary.js";
-import { drawLatestIncident, drawTimeline, setClock, toggleIncident } from "./timeline.js";
+import { drawLatestIncident, drawTimeline, moveToOlder, setClock, toggleIncident } from "./timeline.js";
 
 const MAX_ENTRIES = 50000;
 const ENTRIES_PER_PAGE = 50;
@@ -45,8 +45,8 @@ async function draw() {
       byId("cluster").hidden = false;
       const cluster = combine(status, mesh);
       const [summary, timeline] = [() => drawSummary(cluster, isLost), () => drawTimeline(entries, folded, shownEntries)];
-      const latest = () => drawLatestIncident(folded, cluster);
-      for (const part of [summary, latest, drawNodes, drawMatrix, drawGraph, timeline]) {
+      const latest = () => drawLatestIncident(folded);
+      for (const part of [summary, latest, drawNodes, drawSingletons, drawMatrix, drawGraph, timeline]) {
         await idleFrame();
         if (status) part(cluster);
       }
@@ -75,6 +75,7 @@ const handlers = {
     // Each stream starts with the whole timeline, and an earlier reading may be of any age.
     entries = [];
     mesh = [];
+    folded = undefined;
     byId("login").hidden = true;
     showConnection("Live", "good");
   },
@@ -125,6 +126,7 @@ byId("events").onclick = ({ target }) => {
 
 // First the rest of the time span, then the whole day.
 byId("older").onclick = ({ target }) => {
+  moveToOlder();
   if (target.value) byId("span").value = target.value;
   else shownEntries *= 2;
   draw();
@@ -135,5 +137,9 @@ addEventListener("scroll", () => (scrolledAt = performance.now()));
 addEventListener("resize", draw);
 matchMedia("(prefers-color-scheme: dark)").addEventListener("change", draw);
 setInterval(showAge, 1000);
-document.addEventListener("visibilitychange", () => connect(handlers));
+document.addEventListener("visibilitychange", () => {
+  // A hidden tab has no stream, so its title can say nothing about the cluster.
+  if (document.hidden) document.title = "Trunkline";
+  connect(handlers);
+});
 connect(handlers);

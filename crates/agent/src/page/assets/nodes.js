@@ -1,4 +1,4 @@
-// The table of nodes.
+// The table of nodes, and their singletons.
 
 import { byId, count, html, show } from "./dom.js";
 import { UNKNOWN, bytes, duration, figure, number, toneOf } from "./figures.js";
@@ -32,6 +32,12 @@ export function drawNodes({ nodes }) {
   show("nodes", rows.length ? rows : html("tr", {}, html("td", { class: "muted" }, "No node matches.")));
   byId("all-nodes").hidden = shown.length <= FIRST_ROWS;
   show("all-nodes", showsAll ? `Show the first ${FIRST_ROWS}` : `Show all ${count(shown.length, "node")}`);
+}
+
+export function drawSingletons({ nodes }) {
+  const owners = nodes.filter((node) => node.sample?.singletons?.length);
+  byId("singletons-card").hidden = !owners.length;
+  show("singletons", owners.map(({ name, sample }) => html("li", {}, html("b", {}, name), html("p", {}, sample.singletons.join(", ")))));
 }
 
 // Higher ranks come first, and unknown values last.

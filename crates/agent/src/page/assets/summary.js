@@ -27,7 +27,7 @@ const FIGURE_PROBLEMS = {
 
 export function drawSummary(cluster, isLost) {
   const [verdict, ...remarks] = isLost ? ["The agent does not answer", "what follows is out of date"] : headline(cluster);
-  document.title = `${verdict} · Trunkline`;
+  if (!document.hidden) document.title = `${verdict} · Trunkline`;
   show("verdict", html("span", { class: isLost || (cluster.isBlind && cluster.own.tone !== "planned") ? "bad" : "" }, verdict), " ",
     html("small", {}, remarks.filter(Boolean).join(" · ")));
   show("own", cluster.own.name);

@@ -15,6 +15,8 @@ const second = new Intl.DateTimeFormat([], { ...minute.resolvedOptions(), hour12
 // A loss without a warning was planned, or a guest left.
 const kindOf = ({ kind, warning }) => (kind === "loss" && !warning ? "left" : kind);
 
+const labelOf = (entry) => (entry.kind !== "other" ? kindOf(entry) : entry.warning ? "warning" : "note");
+
 // A deploy stands at its last stop.
 const timeOf = (entry) => entry.last_stop_ms ?? entry.at_ms;
 
@@ -25,17 +27,19 @@ let clockOffset = 0;
 export const setClock = (agentMs) => void (clockOffset = agentMs - Date.now());
 const now = () => Date.now() + clockOffset;
 
+// How many rows the list had when the user asked for more.
+let rowsBefore;
+export const moveToOlder = () => void (rowsBefore = byId("events").querySelectorAll("li > time").length);
+
 export function toggleIncident(clicked) {
   const key = clicked.closest("summary")?.closest("li").dataset.key;
   if (key && !unfolded.delete(key)) unfolded.add(key);
 }
 
-// Only a warning counts, so that a later join or deploy doesn't hide what went wrong. An open one comes first,
-// unless a lost node is no longer listed: an agent that has restarted meanwhile records no end.
-export function drawLatestIncident(folded, { nodes }) {
+// Only a warning counts, so that a later join or deploy doesn't hide what went wrong. An open one comes first.
+export function drawLatestIncident(folded) {
   const warnings = folded?.incidents.filter((it) => it.warning) ?? [];
-  const known = new Set(nodes.map((node) => node.name));
-  const open = warnings.findLast((it) => it.open && it.lost.every((name) => known.has(name)));
+  const open = warnings.findLast((it) => it.open);
   const latest = open || warnings.at(-1);
   byId("latest").hidden = !latest;
   if (!latest) return;
@@ -56,15 +60,18 @@ export function drawTimeline(ownEntries, folded, limit) {
   const start = end - span;
   const filter = byId("event-filter").value.trim().toLowerCase();
   const has = (...texts) => texts.join(" ").toLowerCase().includes(filter);
-  const found = filter ? entries.filter((it) => has(kindOf(it), it.text) || it.events?.some((raw) => has(raw.node, raw.text))) : entries;
+  const found = filter ? entries.filter((it) => has(labelOf(it), it.text) || it.events?.some((raw) => has(raw.node, raw.text))) : entries;
   const shown = found.filter((it) => timeOf(it) >= start);
   const ticks = [minute.format(start), minute.format(start + span / 2), "now"];
+  const isPart = isFolded && folded.cut_ms >= start;
   show("lanes",
-    Object.keys(LANES).flatMap((kind) => lane(kind, shown.filter((it) => kindOf(it) === kind), start, span)),
+    Object.keys(LANES).flatMap((kind) => lane(kind, shown.filter((it) => kindOf(it) === kind), start, span, isPart)),
     html("div", { class: "axis" }, ticks.map((tick) => html("span", {}, tick))));
   const nothing = filter ? "No event in this time matches the filter." : "No events in this time.";
   show("events", shown.length ? shown.slice(-limit).reverse().map(row) : html("li", { class: "muted" }, nothing));
   show("unasked", isFolded && gaps(folded, start));
+  byId("events").children[rowsBefore]?.scrollIntoView({ block: "center" });
+  rowsBefore = undefined;
 
   const earlier = span < DAY_HOURS * HOUR_MS ? found.length - shown.length : 0;
   const isCut = shown.length > limit;
@@ -74,16 +81,17 @@ export function drawTimeline(ownEntries, folded, limit) {
   show("older", isCut ? "Show older events" : `Show the last day (${number(earlier)} more)`);
 }
 
-function gaps({ first_record_ms, unasked, incomplete }, start) {
+function gaps({ cut_ms, first_record_ms, unasked, incomplete }, start) {
   const named = (nodes) => nodes.slice(0, MAX_NAMED).join(", ") + (nodes.length > MAX_NAMED ? ` and ${nodes.length - MAX_NAMED} more` : "");
   return [
+    cut_ms >= start && `The list is cut: incidents up to ${minute.format(cut_ms)} are left out. trunkline events shows them.`,
     first_record_ms > start && `There are no records before ${minute.format(first_record_ms)}.`,
     unasked.length > 0 && `Events may be missing: no agent answered for ${named(unasked)}.`,
     incomplete.length > 0 && `Older events of ${named(incomplete)} are left out, so an older incident may name a wrong cause. trunkline events reads more.`,
   ].filter(Boolean).join(" ");
 }
 
-function lane(kind, entries, start, span) {
+function lane(kind, entries, start, span, isPart) {
   const buckets = [...Map.groupBy(entries, (it) => Math.floor(((timeOf(it) - start) / span) * BUCKETS))];
   const most = Math.max(...buckets.map(([, bucket]) => bucket.length));
   const bars = buckets.map(([x, { length }]) => {
@@ -92,7 +100,7 @@ function lane(kind, entries, start, span) {
       svg("title", {}, `${minute.format(start + (x * span) / BUCKETS)}: ${count(length, "event")}`));
   });
   return [
-    html("p", {}, `${LANES[kind]} `, html("small", {}, entries.length.toLocaleString())),
+    html("p", {}, `${LANES[kind]} `, html("small", {}, isPart && "≥ ", entries.length.toLocaleString())),
     svg("svg", { class: kind, viewBox: [0, 0, BUCKETS, 1], preserveAspectRatio: "none", "aria-hidden": true }, bars),
   ];
 }
@@ -102,8 +110,8 @@ const time = (ms) => html("time", { class: "muted" }, second.format(ms));
 function row(entry) {
   const { at_ms, warning, text, events = [], omitted = 0 } = entry;
   const kind = kindOf(entry);
-  const [tone, label] = kind !== "other" ? [kind, kind] : warning ? ["warn", "warning"] : ["muted", "note"];
-  const badge = html("span", { class: `badge ${tone}` }, label);
+  const tone = kind !== "other" ? kind : warning ? "warn" : "muted";
+  const badge = html("span", { class: `badge ${tone}` }, labelOf(entry));
   if (!events.length) return html("li", {}, time(at_ms), badge, html("p", {}, text));
   // The events of a deploy change with each stop.
   const key = `${at_ms} ${entry.last_stop_ms ? "deploy" : `${kind} ${events[0].node} ${events[0].text}`}`;

@@ -5,11 +5,13 @@
 
 mod mailbox;
 mod row;
+mod singletons;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use futures_util::{StreamExt as _, stream};
 use serde::Serialize;
 use tokio::time::Instant;
 use trunkline_cluster::eval::{Hop, Misses, WalkLimits, walk};
@@ -19,6 +21,7 @@ use trunkline_proto::NodeName;
 
 use self::mailbox::{Mailbox, Scans};
 use self::row::{LINKS_PER_ROUND, Row};
+use self::singletons::Singletons;
 use crate::status::millis;
 
 /// Further nodes are ignored. Members that are more links away are named, but not read.
@@ -50,12 +53,14 @@ pub(super) struct Member {
     mailbox: Option<u64>,
     mailbox_owner: Option<String>,
     health: Option<row::Shown>,
+    singletons: Vec<String>,
 }
 
 /// What one round leaves for the next.
 #[derive(Default)]
 pub(super) struct Mesh {
     members: BTreeMap<NodeName, Known>,
+    singletons: Singletons,
 }
 
 #[derive(Default)]
@@ -108,11 +113,12 @@ impl Mesh {
             state: Mutex::new(State::new(std::mem::take(&mut self.members), &own)),
         };
         if !is_silent {
-            walk(&own, LIMITS, |hops| round.read(hops), |next| Some(next)).await;
+            tokio::join!(round.read_all(), self.singletons.read(sampler));
         }
         let state = round.state.into_inner();
-        let members;
+        let mut members;
         (members, self.members) = state.unwrap_or_else(PoisonError::into_inner).finish();
+        self.singletons.add_to(&mut members);
         members
     }
 
@@ -120,6 +126,7 @@ impl Mesh {
     /// the next page.
     pub(super) fn rest(&mut self) {
         self.members.values_mut().for_each(Known::forget_links);
+        self.singletons = Singletons::default();
     }
 }
 
@@ -132,6 +139,13 @@ struct Round<'a> {
 impl Round<'_> {
     fn state(&self) -> MutexGuard<'_, State> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    async fn read_all(&self) {
+        walk(self.own, LIMITS, |hops| self.read(hops), |next| Some(next)).await;
+        let skipped = self.state().end_detours(Instant::now());
+        let reads = stream::iter(skipped).map(|node| self.read(vec![node]));
+        reads.buffer_unordered(LIMITS.at_once).count().await;
     }
 
     /// Reads the last member of `hops`, and returns the peers that are read through it.
@@ -287,6 +301,28 @@ impl State {
         next
     }
 
+    /// Returns the members for which no way was found, and which the local node may ask after all.
+    /// The relay of such a member has gone silent, and the member itself may be healthy.
+    fn end_detours(&mut self, now: Instant) -> Vec<NodeName> {
+        let own = self.nodes[0].clone();
+        let links = self.answers.get(&own).and_then(|own| own.links.clone());
+        let mut skipped = Vec::new();
+        for (position, node) in self.nodes.clone().into_iter().enumerate() {
+            if self.reached.contains(&node) {
+                continue;
+            }
+            self.known(&node).misses.found_no_way(now);
+            let is_linked = links
+                .as_ref()
+                .is_some_and(|links| links.contains(&position));
+            if is_linked && self.hop(&own, false, &node, now).is_open() {
+                self.reached.insert(node.clone());
+                skipped.push(node);
+            }
+        }
+        skipped
+    }
+
     fn position(&mut self, node: &NodeName) -> Option<usize> {
         if self.nodes.len() < LIMITS.nodes && !self.positions.contains_key(node) {
             self.positions.insert(node.clone(), self.nodes.len());
@@ -319,9 +355,6 @@ impl State {
             let mut known = self.known.remove(node).unwrap_or_default();
             if member.links.is_none() {
                 known.forget_links();
-            }
-            if !self.reached.contains(node) {
-                known.misses.found_no_way(now);
             }
             let row = known.row.as_ref().zip(member.links.as_ref());
             member.health = row.map(|(row, links)| row.show(links, &self.nodes, now));
@@ -366,6 +399,18 @@ mod tests {
             assert_eq!(answer(&mut state, 'c', "abd"), "b");
             assert_eq!(answer(&mut state, 'd', "abc"), "");
         }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn member_whose_detour_is_silent_is_asked_directly_in_the_same_round() {
+        let mut state = State::new(BTreeMap::new(), &name('a'));
+        state
+            .known(&name('c'))
+            .misses
+            .missed(&name('a'), Instant::now());
+        tokio::time::advance(Duration::from_secs(30)).await;
+        assert_eq!(answer(&mut state, 'a', "bc"), "b");
+        assert_eq!(state.end_detours(Instant::now()), [name('c')]);
     }
 
     #[test]

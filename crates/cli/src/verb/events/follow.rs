@@ -45,7 +45,7 @@ pub(super) async fn run(
             }
         } else {
             let mut incidents = reader.merged.incidents(Deploys::Apart, MAX_EVENTS);
-            incidents.retain(|it| it.last_ms >= from_ms);
+            incidents.retain(|it| it.last_ms >= from_ms || it.is_open && it.warning);
             for incident in printed.news(incidents, asked_ms) {
                 match args.output.json {
                     true => output::json(&incident)?,
@@ -158,7 +158,6 @@ mod tests {
             events: Vec::new(),
             omitted: 0,
             is_open: false,
-            lost: BTreeSet::new(),
             last_stop_ms: None,
             last_ms: 1000,
             settled_ms: 7000,

@@ -125,7 +125,7 @@ fn print(merged: &Merged, files: &[Stored], args: &Args, from_ms: u64) -> Result
         .for_each(|all| all.retain(|it| it.at_ms >= from_ms));
     incidents
         .iter_mut()
-        .for_each(|all| all.retain(|it| it.last_ms >= from_ms));
+        .for_each(|all| all.retain(|it| it.last_ms >= from_ms || it.is_open && it.warning));
     let incomplete = merged.incomplete().into_iter().map(NodeName::as_str);
 
     if args.output.json {

@@ -9,6 +9,11 @@ const LINKS: &str =
     18000 d agent_started; 19000 d link_up b; 19000 c link_up d; 19001 d link_up c
     30000 c closed b planned; 30000 d closed b planned";
 
+/// The incidents after the deploy, when no status has a fault.
+fn texts(records: &[(&str, Record)]) -> Vec<String> {
+    texts_without(&["a", "b", "c", "d"], records)
+}
+
 fn listed(added: &[&str], absent: &[&str]) -> Engine {
     Engine::Listed {
         topology: web(),
@@ -131,7 +136,10 @@ fn trouble_during_a_deploy_keeps_its_line() {
     ] {
         let line = match &event {
             Engine::CannotConnect { peer, reason } => format!("to {peer} ({})", reason.code()),
-            other => other.to_string(),
+            other => other.to_string().replace(
+                &format!(" · {}", other.fix()),
+                if other.fix().is_empty() { " · " } else { "" },
+            ),
         };
         let line = line.replace("@_", "").replace("our own node", "that node");
         let texts = with(&[(second, event)]);
@@ -199,4 +207,42 @@ fn long_deploy_shows_its_last_stop() {
     let times = Vec::from_iter(deploy.events.iter().map(|it| it.at_ms - deploy.at_ms));
     assert_eq!(times[3..], [1_600_000, 1_609_000]);
     assert_eq!(deploy.omitted, 13);
+}
+
+#[test]
+fn warning_that_a_status_still_has_is_no_part_of_a_deploy() {
+    let records = format!("{LINKS}; 18000 c cannot_connect b");
+    let incidents = fold_with(&parse(&records), Deploys::Folded);
+    let open = incidents
+        .iter()
+        .filter(|incident| incident.is_open && incident.warning);
+    assert_eq!(open.count(), 1, "{incidents:#?}");
+}
+
+#[test]
+fn node_that_stays_away_after_its_stop_gets_an_incident_with_the_warning() {
+    let records = "0 a closed b planned; 300000 a cannot_connect b";
+    let [stop, warning] = &fold_with(&parse(records), Deploys::Folded)[..] else {
+        panic!("not two incidents");
+    };
+    assert!(!stop.warning && warning.warning && warning.is_open);
+
+    let told = |back| texts(&parse(&format!("{records}; {back} a link_up b")));
+    assert!(told(480_000)[1].ends_with("; back after 3 min"));
+    assert_eq!(told(305_000).len(), 1);
+}
+
+#[test]
+fn node_that_runs_alone_for_minutes_in_a_deploy_is_an_incident() {
+    let deploy = |back| {
+        let stops = "0 c closed a planned; 9000 c link_up a; 30000 c closed b planned";
+        texts(&parse(&format!(
+            "{stops}; 35000 b restarted; {back} c link_up b"
+        )))
+    };
+    assert_one_calm_entry(&deploy(40_000), "all are back");
+    assert_eq!(
+        deploy(215_000)[1],
+        "! b ran alone for 3 min after its restart"
+    );
 }

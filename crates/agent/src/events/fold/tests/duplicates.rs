@@ -24,6 +24,7 @@ fn raised() -> String {
         peer: Some("b".to_owned()),
         line: format!("alarm (duplicate_name): {text} · b · {fix}"),
         text,
+        fix: fix.to_string(),
         lasted: std::time::Duration::ZERO,
     };
     said(1500, "a", event)

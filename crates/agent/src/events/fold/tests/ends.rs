@@ -10,6 +10,7 @@ use trunkline_reconcile::note::{Note, NoteKind};
 use trunkline_reconcile::{Alarm, Membership};
 
 use super::*;
+use crate::events::fold::faults::Fault;
 
 const COOKIES: &str = "(cookie_mismatch): the cookies differ";
 
@@ -127,13 +128,9 @@ fn each_fault_of_the_engine_has_its_fix_until_it_ends() {
         let (_, fix) = line.rsplit_once(" · ").unwrap();
         assert_ends(&logged(0, "a", fault), fix, &end);
     }
-    for fault in [
-        note(Note::with_fix("h is skipped", "rename it")),
-        note("h is skipped; rename it".to_owned().into()),
-    ] {
-        let end = end_of(&fault).unwrap();
-        assert_ends(&logged(0, "a", fault), "rename it", &end);
-    }
+    let fault = note(Note::with_fix("h is skipped", "rename it"));
+    let end = end_of(&fault).unwrap();
+    assert_ends(&logged(0, "a", fault), "rename it", &end);
 }
 
 #[test]
@@ -171,6 +168,7 @@ fn alarm_and_its_end_are_one_incident_from_the_start_of_the_fault() {
         code: "link_stalled",
         peer: Some("c".into()),
         text: "stalled".into(),
+        fix: "fix it".into(),
         lasted: Duration::from_secs(9),
         line: "alarm: stalled · c · fix it".into(),
     };
@@ -210,35 +208,41 @@ fn failed_dials_are_over_when_all_their_links_are_up() {
         first(&format!("{one}; 82000 b link_up c")).text,
         format!("a and b cannot connect to c {COOKIES}; back after 82 s")
     );
-
-    let unwatched = first(&format!("{one}; 81000 b agent_stopped"));
-    assert!(unwatched.text.ends_with("differ; no longer reported"));
-    assert_eq!(unwatched.over_after_ms, None);
 }
 
 #[test]
-fn order_to_start_a_node_goes_when_it_runs_with_another_fault() {
-    let records = format!("0 a cannot_connect c; {}", refused(20_000, "a", "c"));
-    let told = texts(&parse(&records));
-    assert!(told[0].ends_with("node; no longer reported"), "{told:?}");
-    assert!(told[1].ends_with(Reason::CookieMismatch.cure()), "{told:?}");
+fn only_the_latest_record_of_a_fault_with_its_present_reason_is_present() {
+    let records = format!(
+        "0 a closed c; 1000 a cannot_connect c; {}; 3000 a closed b; {}; {}",
+        refused(2000, "a", "c"),
+        logged(500, "a", source_failed()),
+        logged(5000, "a", source_failed()),
+    );
+    let records = parse(&records);
+    let present = |faults: &[Fault<'_>], code: &str| {
+        let records = records.iter().map(|(_, record)| record);
+        let faults = faults.iter().copied().collect();
+        let found = present::latest(records, &faults, |_, reason| reason == code);
+        Vec::from_iter(found.iter().map(|record| record.at_ms - 1_000_000))
+    };
+    let (c, source) = (Fault::Unlinked("c"), Fault::Source("web/file"));
+    assert_eq!(present(&[c], "cookie_mismatch"), [0, 2000]);
+    assert_eq!(present(&[c, source], "not_registered"), [0, 1000, 5000]);
+    assert_eq!(present(&[c], "epmd_unreachable"), [0]);
+    assert_eq!(present(&[], "cookie_mismatch"), [0; 0]);
 }
 
 #[test]
-fn restart_of_the_agent_ends_no_fault_and_keeps_the_fix_of_one_that_it_reports_again() {
+fn end_after_a_restart_of_the_agent_counts_unless_the_fault_was_reported_anew() {
     let failed = |ms| logged(ms, "a", source_failed());
-    let stopped = format!("{}; 20000 a agent_stopped", failed(0));
-    let restarted = format!("{stopped}; 30000 a agent_started");
-    for (records, ending) in [
-        (stopped, "web/file · write it"),
-        (restarted.clone(), "web/file; no longer reported"),
-        (format!("{restarted}; {}", failed(30_100)), "write it"),
-        (format!("{restarted}; {}", failed(900_000)), "reported"),
-    ] {
-        let incident = first(&records);
-        assert!(incident.text.ends_with(ending), "{incident:?}");
-        assert_eq!(incident.over_after_ms, None);
-    }
+    let restarted = format!("{}; 30000 a agent_started", failed(0));
+    let end = end_of(&source_failed()).unwrap();
+    let told = |records: String| first(&records).over_after_ms;
+    assert_eq!(told(format!("{restarted}; {end}")), Some(82_000));
+    assert_eq!(
+        told(format!("{restarted}; {}; {end}", failed(50_000))),
+        None
+    );
 }
 
 #[test]
@@ -301,25 +305,6 @@ fn removal_of_a_topology_ends_only_its_own_faults() {
 }
 
 #[test]
-fn peer_that_has_left_the_list_has_no_fix_until_it_is_listed_again() {
-    // The line names only eight.
-    let others = (0..20).map(|n| name(&format!("b{n}")));
-    let absent = Engine::Listed {
-        topology: web(),
-        added: Vec::new(),
-        again: Vec::new(),
-        absent: others.chain([c()]).collect(),
-        total: 2,
-    };
-    let records = [refused(0, "a", "c"), logged(20_000, "a", absent)].join("; ");
-    assert!(first(&records).text.ends_with("differ; no longer reported"));
-
-    let again = logged(40_000, "a", listed_again());
-    let text = first(&format!("{records}; {again}")).text;
-    assert!(text.ends_with(Reason::CookieMismatch.cure()), "{text}");
-}
-
-#[test]
 fn node_that_is_kept_out_does_not_blame_its_healthy_peer() {
     let cause = "a and b can't connect".to_owned();
     let (peer, reason) = (c(), Reason::KeptOut { cause });
@@ -329,21 +314,22 @@ fn node_that_is_kept_out_does_not_blame_its_healthy_peer() {
 }
 
 #[test]
-fn report_of_an_agent_that_has_gone_keeps_no_incident_open() {
+fn incident_is_open_and_has_its_fix_only_while_a_status_has_its_fault() {
     let refusals = format!("{}; {}", refused(0, "a", "c"), refused(5, "b", "c"));
-    let told = |gone, records: &str| fold_without(gone, &parse(records), Deploys::Folded).remove(0);
+    let told =
+        |quiet, records: &str| fold_without(quiet, &parse(records), Deploys::Folded).remove(0);
     let repaired = format!("{refusals}; 80000 a link_up c");
-    assert!(told(&[], &repaired).is_open);
-    for records in [
-        repaired.clone(),
-        format!("{repaired}; 9000 b agent_stopped"),
+    assert!(told(&[], &repaired).is_open && told(&["b"], &refusals).is_open);
+
+    for (incident, ending) in [
+        (told(&["b"], &repaired), "differ; over after 80 s"),
+        (told(&["a", "b"], &refusals), "differ; no longer reported"),
     ] {
-        let incident = told(&["b"], &records);
-        assert!(incident.text.ends_with("differ; no longer reported"));
-        assert!(!incident.is_open);
+        assert!(
+            !incident.is_open && incident.text.ends_with(ending),
+            "{incident:?}"
+        );
     }
-    // The other agent still reports it.
-    assert!(told(&["b"], &refusals).is_open);
     assert!(told(&[], "0 a timeout b").is_open && !told(&["a"], "0 a timeout b").is_open);
 }
 
