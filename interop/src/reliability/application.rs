@@ -183,10 +183,39 @@ impl Mesh {
         self.start_hosts(&others)?;
         others.iter().try_for_each(|n| self.await_application(*n))?;
 
+        if self.setup.player.is_library() && !self.setup.claim_loop {
+            self.move_highlander(&others)?;
+        }
+
         // Of two singletons, `global` keeps that on the node with the lower name.
         self.await_events("a second singleton stays", |events| {
             singletons(events) == [SINGLETON].into()
         })
+    }
+
+    /// Highlander may keep any of the copies that have met, so `others` give the name up once.
+    fn move_highlander(&self, others: &[u8]) -> Result<()> {
+        let is_whole = format!("length(nodes()) =:= {} andalso global:sync()", others.len());
+        for n in others {
+            wait::until("a whole mesh", PATIENCE, || {
+                thread::sleep(Duration::from_millis(200));
+                self.machine(*n)
+                    .eval(&is_whole)
+                    .ok()
+                    .filter(|answer| answer == "ok")
+            });
+        }
+        let tell = |order: &str| {
+            let call = format!("supervisor:{order}(singleton_tree, singleton)");
+            others
+                .iter()
+                .try_for_each(|n| self.machine(*n).eval(&call).map(drop))
+        };
+        tell("terminate_child")?;
+        self.await_events("the singleton doesn't move", |events| {
+            singletons(events) == [SINGLETON].into()
+        })?;
+        tell("restart_child")
     }
 
     /// Waits until `small_app.erl` has started on this host.

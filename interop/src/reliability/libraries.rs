@@ -1,4 +1,4 @@
-//! Compiles the real package, libcluster and `dns_cluster`, each into a folder for `ERL_LIBS`.
+//! Compiles the real package, libcluster and `dns_cluster` with Highlander, each into a folder for `ERL_LIBS`.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -20,7 +20,10 @@ const LIBCLUSTER: &[&str] = &[
     "strategy/dns_poll.ex",
     "strategy/epmd.ex",
     "strategy/gossip.ex",
+    "strategy/gossip/socket.ex",
     "strategy/kubernetes.ex",
+    "strategy/kubernetes/endpoint_slice.ex",
+    "strategy/kubernetes/tls.ex",
 ];
 
 /// The name of the OTP application that connects this player's nodes.
@@ -42,7 +45,7 @@ pub(super) fn compiled(setup: &Setup) -> Result<PathBuf> {
         .join(name(setup.player));
     match setup.player {
         Player::Agents | Player::DeadAfter => compile_package(&build, setup.release)?,
-        Player::Libcluster => compile_checkout(&build, setup, "3.5.0", LIBCLUSTER)?,
+        Player::Libcluster => compile_checkout(&build, setup, "3.6.1", LIBCLUSTER)?,
         Player::DnsCluster => compile_checkout(&build, setup, "0.2.0", &["dns_cluster.ex"])?,
         Player::Tested | Player::Direct => bail!("the package runs only with the default joins"),
     }
@@ -95,18 +98,9 @@ fn compile_package(build: &Path, release: Release) -> Result<()> {
 
 fn compile_checkout(build: &Path, setup: &Setup, version: &str, files: &[&str]) -> Result<()> {
     let name = name(setup.player);
-    let checkouts = setup.libraries.as_ref();
-    let checkout = checkouts
-        .context("this player needs libraries=FOLDER")?
-        .join(name);
-    ensure!(
-        read_lossy(&checkout.join("mix.exs")).contains(&format!("@version \"{version}\"")),
-        "{} is not a checkout of {name} {version}",
-        checkout.display()
-    );
-
-    let source = checkout.join("lib");
-    let stamp = format!("{files:?}{}", text_of(&source)?);
+    let source = checkout(setup, name, version)?;
+    let highlander = checkout(setup, "highlander", "0.2.1")?;
+    let stamp = format!("{files:?}{}{}", text_of(&source)?, text_of(&highlander)?);
     workspace::once(&build.with_extension("source"), &stamp, || {
         let modules = build.join("lib").join(name).join("ebin");
         fs::create_dir_all(&modules)?;
@@ -114,7 +108,26 @@ fn compile_checkout(build: &Path, setup: &Setup, version: &str, files: &[&str]) 
         let mut elixirc = setup.release.command("elixirc");
         // `kubernetes.ex` asks Mix for its environment.
         elixirc.args(["-e", "Mix.start()"]);
-        elixirc.arg("-o").arg(modules).args(files);
-        run(elixirc.current_dir(&source)).map(drop)
+        elixirc.arg("-o").arg(modules).arg("lib/highlander.ex");
+        elixirc.args(files.iter().map(|file| source.join(file)));
+        // Highlander reads its README at the compilation.
+        run(elixirc.current_dir(highlander.join(".."))).map(drop)
     })
+}
+
+/// The folder with the source of this version of a library.
+fn checkout(setup: &Setup, name: &str, version: &str) -> Result<PathBuf> {
+    let checkouts = setup.libraries.as_ref();
+    let checkout = checkouts
+        .context("this player needs libraries=FOLDER")?
+        .join(name);
+    let project = read_lossy(&checkout.join("mix.exs"));
+    ensure!(
+        ["@version", "version:"]
+            .iter()
+            .any(|key| project.contains(&format!("{key} \"{version}\""))),
+        "{} is not a checkout of {name} {version}",
+        checkout.display()
+    );
+    Ok(checkout.join("lib"))
 }

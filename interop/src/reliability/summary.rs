@@ -49,7 +49,7 @@ pub(super) const CASES: &[Case] = &[
     },
     Case {
         fault: "app-drained-pod-vanishes",
-        when: "Its pod drains and vanishes, and a new one boots",
+        when: "Its pod loses the network while shutting down, and a new one boots",
         figures: &[Figure::WithNone, Figure::SecondStarts],
     },
     Case {

@@ -162,7 +162,7 @@ fn figures_in_the_readme_are_those_of_the_reliability_page() {
         "drops packets",
         "is deleted",
         "loses power",
-        "vanishes",
+        "while shutting down",
     ];
     let (readme, reliability) = (page("README.md"), page("docs/reliability.md"));
     let (_, table) = readme.split_once("| libcluster | dns_cluster |\n").unwrap();
