@@ -10,7 +10,7 @@ use trunkline_interop::process::{Process, run};
 use trunkline_interop::wait;
 
 use crate::release_hello::{App, Built, PATIENCE, Project, block, line};
-use crate::release_singleton::{STARTS, renamed};
+use crate::release_singleton::{CALL, STARTS, renamed};
 
 const README: &str = "README.md";
 const FLY: &str = "docs/guides/fly.md";
@@ -93,7 +93,7 @@ fn readmes_lines_keep_one_singleton_and_each_broadcast_through_two_deploys() -> 
 
 /// `new` has just started, and `old` has the singleton.
 fn assert_one_cluster(old: &Machine, new: &Machine) {
-    let call = renamed(&block(SINGLETONS, "#=>"));
+    let call = renamed(&line(SINGLETONS, CALL));
     let mut rpc = new.command("hello");
     let count = run(rpc.args(["rpc", &format!("IO.write(\n{call}\n)")]));
     assert_eq!(count.unwrap(), "1");

@@ -23,6 +23,8 @@ const MOVE: &str = "docs/guides/moving.md";
 
 const APPLICATION: &str = "lib/hello/application.ex";
 
+pub(crate) const CALL: &str = "MyApp.Counter.next()";
+
 const QUERY: &str = "hello.internal";
 
 pub(crate) const STARTS: &str = "[info] trunkline: a singleton starts on this node · Hello.Counter";
@@ -97,6 +99,8 @@ fn rolling_deploys(otp: Release) -> Result<()> {
         old.stop();
         new.until_printed(STARTS);
         assert_eq!(new.call(), "1", "a new copy answers");
+        let owner = new.value_of("node(Trunkline.Singleton.whereis(");
+        assert_eq!(owner, format!("hello@{}", new.app.host.private()));
         old = new;
     }
     old.until_doctor(0, "");
@@ -206,7 +210,7 @@ fn passes_mix_test(project: &Project) -> Result<()> {
     fs::create_dir(project.root.join("test"))?;
     project.write("config/test.exs", "import Config\n");
     project.write("test/test_helper.exs", "ExUnit.start()\n");
-    let call = renamed(&block(GUIDE, "#=>")).replace("#=>", "==");
+    let call = renamed(&line(GUIDE, CALL)).replace("#=>", "==");
     let test = format!(
         "defmodule CounterTest do\nuse ExUnit.Case\ntest \"next\" do\nassert {call}\nend\nend\n"
     );
@@ -250,8 +254,12 @@ impl Replica {
 
     /// Runs the guide's call.
     fn call(&self) -> String {
-        let code = format!("IO.write(\n{}\n)", renamed(&block(GUIDE, "#=>")));
-        self.rpc(&code)
+        self.value_of(CALL)
+    }
+
+    /// Runs the guide's line that begins so.
+    fn value_of(&self, start: &str) -> String {
+        self.rpc(&format!("IO.write(\n{}\n)", renamed(&line(GUIDE, start))))
     }
 
     fn rpc(&self, code: &str) -> String {
