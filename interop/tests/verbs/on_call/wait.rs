@@ -1,8 +1,11 @@
 //! `trunkline wait`.
 
+use std::fs;
+
 use anyhow::Result;
-use trunkline_interop::otp::{Epmd, Otp};
+use trunkline_interop::otp::{Epmd, Otp, free_port};
 use trunkline_interop::verb::Desk;
+use trunkline_interop::wait;
 
 use crate::on_call::{COOKIE, PATIENCE};
 
@@ -47,5 +50,29 @@ fn wait_outlasts_the_start_of_the_node_and_names_what_is_missing() -> Result<()>
         refused.err.starts_with("trunkline: cookie_mismatch"),
         "{refused:?}"
     );
+    Ok(())
+}
+
+/// The shell's cookie may be one that the node doesn't use. A boot goes on when the wait fails, so
+/// a refusal before the agent has attached would start a second singleton.
+#[test]
+fn first_round_does_not_dial_the_node_before_its_agent_has_attached() -> Result<()> {
+    let epmd = Epmd::start()?;
+    let _a = Otp::start(&epmd, "a@127.0.0.1", COOKIE, &[])?;
+    let desk = Desk::new(&epmd, "another")?;
+    let config = format!(
+        "[node]\nname = 'a@127.0.0.1'\n[admin]\nlisten = '127.0.0.1:{}'\n\
+         [topologies.all]\nstrategy = 'epmd'\nhosts = ['b@127.0.0.1']\n",
+        free_port()?
+    );
+    fs::write(desk.dir().join("trunkline.toml"), config)?;
+    let _agent = desk.start(&["run"], "run.log")?;
+
+    wait::until("the wait follows the agent", PATIENCE, || {
+        let words = ["wait", "--first-round", "--timeout=1s", "a@127.0.0.1"];
+        let said = desk.say(&words).ok()?.err;
+        assert!(said.contains("gave up after 1s"), "{said}");
+        wait::seen(said).find("the first round of connects has not ended")
+    });
     Ok(())
 }

@@ -57,6 +57,11 @@ impl Wait<'_> {
             };
             tag = Some(next);
 
+            // Only an attached agent knows the cookie and the port with which the node answers.
+            if boot.step == BootStep::Doubts && !agent.status.node.attached {
+                *self.obstacle = explain(&boot, &agent.node);
+                return Ok(false);
+            }
             let is_plain =
                 boot.step == BootStep::Waits || boot.step == BootStep::Goes && boot.cause.is_none();
             if schema.is_none() && !is_plain {
