@@ -72,7 +72,7 @@ fn first_round_does_not_dial_the_node_before_its_agent_has_attached() -> Result<
         let words = ["wait", "--first-round", "--timeout=1s", "a@127.0.0.1"];
         let said = desk.say(&words).ok()?.err;
         assert!(said.contains("gave up after 1s"), "{said}");
-        wait::seen(said).find("the first round of connects has not ended")
+        wait::seen(said).find("not attached: the node refuses the agent's cookie")
     });
     Ok(())
 }

@@ -58,8 +58,15 @@ impl Wait<'_> {
             tag = Some(next);
 
             // Only an attached agent knows the cookie and the port with which the node answers.
-            if boot.step == BootStep::Doubts && !agent.status.node.attached {
-                *self.obstacle = explain(&boot, &agent.node);
+            let node = &agent.status.node;
+            if matches!(boot.step, BootStep::Waits | BootStep::Doubts) && !node.attached {
+                *self.obstacle = match &node.reason {
+                    Some(why) => {
+                        let what = format!("the agent is not attached: {}", why.text);
+                        Failure::operation(what, node.name.as_str(), why.cure.as_str())
+                    }
+                    None => explain(&boot, &agent.node),
+                };
                 return Ok(false);
             }
             let is_plain =
