@@ -342,15 +342,27 @@ fn on_fly_only_a_new_mnesia_waits_for_silent_hosts() {
         ("a stopped machine", &[Lists("ab"), After(1300)], GOES),
         ("under learn",       &[Unheard("a")], GOES),
         ("it answers",        &[Lists("ab"), After(3000), Up("a")], JOINED),
-        ("DNS is late",       &[After(4900)], DOUBTING),
-        ("beyond await",      &[After(5000)], "joining; goes doubts goes; starts"),
+    ]);
+}
+
+/// Only silent hosts are excused on Fly. An `await` that runs out proves nothing there either.
+#[test]
+fn on_fly_the_end_of_await_ends_no_doubt() {
+    #[rustfmt::skip]
+    check(|| Node::new("fdaa::", CHILD, None), &[], &[
+        ("DNS is late",     &[After(6000)], DOUBTING),
+        ("DNS fails",       &[Fails(SourceFailure::Unknown), After(14_900)], DOUBTING),
+        ("for 15 s",        &[Fails(SourceFailure::Unknown), After(15_000)], ALONE),
+        ("a peer is found", &[After(6000), Lists("ab"), Up("a")], JOINED),
     ]);
 
-    let running = |node: &str| Schema::of_running(&node.parse().unwrap());
-    assert_eq!(
-        [running("a@fdaa::1"), running("a@10.0.0.1")],
-        [Schema::OnDisc, Schema::New]
-    );
+    let boot_limit = Duration::ZERO;
+    #[rustfmt::skip]
+    check(|| Node::new("fdaa::", Rules { boot_limit, ..CHILD }, None), &[], &[
+        ("await: 0, before the answer", &[After(10)], DOUBTING),
+        ("await: 0, before the link",   &[Lists("ab"), After(100)], DOUBTING),
+        ("await: 0, with the link",     &[Lists("ab"), After(100), Up("a")], JOINED),
+    ]);
 }
 
 #[test]

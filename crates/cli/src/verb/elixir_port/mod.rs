@@ -47,7 +47,7 @@ use crate::runtime::block_on;
 
 /// The package looks for this text in the binary's file, and refuses a binary without it. Raise the
 /// number here and in `agent.ex` whenever a flag, variable, request or message of the port changes.
-static PROTOCOL: &str = "trunkline-port-protocol:4;";
+static PROTOCOL: &str = "trunkline-port-protocol:5;";
 
 #[derive(clap::Args)]
 pub(crate) struct Args {
