@@ -113,13 +113,12 @@ fn source_that_hangs_costs_the_limit_and_wait_outlasts_it() -> Result<()> {
     ))?;
     let node = app.start(&[("AWAIT", "200")])?;
     line(&node, "init: peers []");
-    line(&node, "has not ended after 200 ms, the boot goes on");
+    line(&node, "after 200 ms, the boot goes on");
     line(&node, "trunkline: attached");
     wait::until("the reason why `wait` gives up", PATIENCE, || {
         let early = app.trunkline(&["wait", "--first-round", "--timeout", "500ms"]);
         let said = format!("{:#}", early.expect_err("the source has not answered"));
-        said.contains("the first round of connects has not ended")
-            .then_some(())
+        said.contains("no source has answered").then_some(())
     });
 
     fs::write(app.host.dir().join("go"), "")?;

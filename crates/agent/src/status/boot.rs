@@ -85,6 +85,10 @@ pub fn parse_schema(name: &str) -> Option<Schema> {
 fn awaited(place: Place) -> Option<(String, &'static str)> {
     let (cause, fix) = match place {
         Place::BesideSilence => ("no listed peer has answered", SILENCE_FIX),
+        Place::Joining(Awaited::FirstAnswer) => (
+            "no source has answered",
+            "check that this host reaches its name server or its source's API; the node joins when a source answers",
+        ),
         Place::Joining(Awaited::Source) => (
             "a source has failed and no peer has dialled",
             "the node joins when the source answers or a peer dials",

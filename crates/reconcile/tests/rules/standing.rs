@@ -307,6 +307,15 @@ fn first_round_ends_when_no_link_is_likely_to_come() {
 }
 
 #[test]
+fn node_awaits_a_first_answer_only_until_a_source_has_a_result() {
+    let place = |events: &[Event]| on_a_lan(CHILD).play(&[events]).place;
+    assert_eq!(place(&[After(5000)]), Place::Joining(Awaited::FirstAnswer));
+    assert_eq!(place(&[Lists("ab")]), Place::Joining(Awaited::Attempts));
+    let failed = place(&[Fails(SourceFailure::Unknown)]);
+    assert_eq!(failed, Place::Joining(Awaited::Source));
+}
+
+#[test]
 fn silence_of_all_hosts_is_doubted() {
     #[rustfmt::skip]
     check(|| on_a_lan(CHILD), &[Silent("ac")], &[
