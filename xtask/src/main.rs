@@ -9,6 +9,7 @@ mod dist;
 mod hex;
 mod layers;
 mod lint;
+mod lint_beam;
 mod long_tier;
 mod otp;
 mod pauses;
@@ -38,6 +39,7 @@ usage: cargo xtask COMMAND
   stress  run tests of interop/ many times, and count their failures: FILTER… [--runs N] [--jobs N] [--pause] [--ignored]
   setup   only install what these tests need [TOPIC]
   lint    the rules that no compiler knows: arrows between crates, what they link, workflows, licences
+  lint-beam     the warnings of Erlang files, the format of Elixir files, and Dialyzer on the package
   book    build the manual into target/book/html/, and check its links
   platforms     check that the code compiles for macOS, and the libraries with their oldest Rust
   compare boot the tree and the last release in generated cases, and print where the tree is worse [CASES…] [--tree COMMIT] [--release COMMIT]
@@ -62,6 +64,7 @@ fn main() -> ExitCode {
         Some(test_runner::VERB) => test_runner::run(&rest),
         Some("stress") => stress::run(&rest),
         Some("lint") => lint::run(),
+        Some("lint-beam") => lint_beam::run(),
         Some("book") => book::run(),
         Some("platforms") => platforms::run().and_then(|checks| run::report_not_run(&checks)),
         Some("compare") => compare::run(&rest),

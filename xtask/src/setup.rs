@@ -17,6 +17,7 @@ type Need = (&'static str, &'static str, &'static str);
 const OTP: &str = "agent conformance fleet lab node packaging soak strategies verbs";
 const DNS: &str = "agent fleet lab packaging strategies verbs";
 const PODMAN: &str = "packaging strategies";
+const BEAM_LINTS: &str = "lint-beam";
 
 #[rustfmt::skip]
 const DEBIAN: &[Need] = &[
@@ -48,7 +49,7 @@ const DEBIAN: &[Need] = &[
     ("runc", "runc", PODMAN),
     ("/usr/lib/podman/netavark", "netavark", PODMAN),
     ("/usr/lib/podman/aardvark-dns", "aardvark-dns", PODMAN),
-    ("dialyzer", "erlang-dialyzer", "packaging"),
+    ("dialyzer", "erlang-dialyzer", BEAM_LINTS),
     ("rebar3", "rebar3", "packaging"),
     ("etcd", "etcd-server", "fleet strategies"),
     ("redis-server", "redis-server", "strategies"),
@@ -127,6 +128,12 @@ pub(crate) fn install(topic: Option<&str>) -> Result<Vec<&'static str>> {
 pub(crate) fn run() -> Result<()> {
     debian(|topics| ["all", "bench", "node", OTP, DNS].contains(&topics))?;
     otp::install(None).map(drop)
+}
+
+/// Installs what `cargo xtask lint-beam` needs.
+pub(crate) fn beam_lints() -> Result<()> {
+    debian(|topics| [OTP, BEAM_LINTS].contains(&topics))?;
+    otp::install(Some("packaging")).map(drop)
 }
 
 /// Installs the missing packages whose topics are `wanted`.

@@ -30,6 +30,5 @@ mod release_without_step;
 mod releases;
 mod rust_guide;
 mod secrets;
-mod sources;
 mod static_binary;
 mod systemd;

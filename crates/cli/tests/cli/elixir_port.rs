@@ -7,7 +7,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use trunkline_etf::{Limits, Term};
 
-use crate::manual::root;
+use crate::pages::manual::root;
 use crate::support::{TRUNKLINE, free_port, trunkline};
 
 #[test]

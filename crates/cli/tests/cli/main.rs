@@ -25,17 +25,13 @@ mod exec_follow;
 mod exec_name;
 mod exec_stop;
 mod exec_tools;
-mod first_pages;
 mod generated;
-mod guides;
 mod import;
 mod import_rules;
-mod manual;
-mod moving;
+mod pages;
 mod ping;
 mod reload;
 mod run;
-mod security;
 mod slips;
 mod strategies;
 #[cfg(target_os = "linux")]

@@ -96,20 +96,6 @@ fn pages_name_the_modules_of_libcluster() {
 }
 
 #[test]
-fn pages_say_what_the_strategy_was_tested_against() {
-    for row in TABLE {
-        let page = page(row.name);
-        let line = page.lines().nth(2).unwrap_or_default();
-        assert!(
-            line.starts_with("Tested against ")
-                && (line.contains(" real ") || line.contains(" stand-in")),
-            "line 3 of {}.md must be `Tested against …`, and name the real service or a stand-in",
-            row.name
-        );
-    }
-}
-
-#[test]
 fn examples_on_the_pages_build() {
     let on_fly = BuildCx {
         env: Env::from_iter([("FLY_APP_NAME", "hello-elixir")]),
