@@ -1,2 +1,2 @@
 /// The commit of the last release.
-pub const RELEASE: &str = "871d77f8";
+pub const RELEASE: &str = "f6b39089";

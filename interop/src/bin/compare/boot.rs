@@ -12,7 +12,7 @@ use trunkline_interop::netns::Host;
 use trunkline_interop::turn::Turn;
 use trunkline_interop::wait;
 
-use crate::case::{Answer, Case, Peer};
+use crate::case::{Answer, Block, Case, Peer};
 use crate::outcome::Outcome;
 use crate::site::{Node, Site, State};
 
@@ -20,7 +20,6 @@ use crate::site::{Node, Site, State};
 /// their next poll, so a boot at another time would race with that.
 const PHASE: Duration = Duration::from_millis(2500);
 
-const NETWORK_FAULT: Duration = Duration::from_secs(4);
 const FREEZE: Duration = Duration::from_secs(6);
 
 /// A case ends this long after the node has reached its child,
@@ -112,7 +111,7 @@ fn boot_peers(case: &Case, site: &mut Site<'_>) -> Result<()> {
 fn begin(case: &Case, site: &mut Site<'_>) -> Result<Vec<Step>> {
     let mut steps: Vec<Step> = Vec::new();
     let mut starting = vec![0];
-    let mut open = vec![site.server_host.clone()];
+    let mut open = Vec::new();
     for (index, peer) in (1..).zip(case.peers) {
         let host = site.nodes[index].host.clone();
         if !matches!(peer, Peer::Runs | Peer::Frozen | Peer::Stops) {
@@ -142,21 +141,9 @@ fn begin(case: &Case, site: &mut Site<'_>) -> Result<Vec<Step>> {
         }
     }
 
-    let Node { host, address, .. } = &site.nodes[0];
-    host.open_firewall()?;
-    if let Some(verdict) = case.verdict {
-        block(host, "", verdict)?;
-        // A verdict on the node's own output would be an error of its system call.
-        let from = format!(
-            "{} saddr {address}",
-            if address.is_ipv4() { "ip" } else { "ip6" }
-        );
-        open.iter()
-            .try_for_each(|other| block(other, &from, verdict))?;
-        open.push(host.clone());
-        steps.push(at(NETWORK_FAULT, move |_| {
-            open.iter().try_for_each(Host::open_firewall)
-        }));
+    site.nodes[0].host.open_firewall()?;
+    if let Some(fault) = case.block {
+        steps.push(delay_network(site, fault, open)?);
     }
 
     match case.answer {
@@ -172,6 +159,35 @@ fn begin(case: &Case, site: &mut Site<'_>) -> Result<Vec<Step>> {
         .iter()
         .try_for_each(|index| site.nodes[*index].go())?;
     Ok(steps)
+}
+
+/// Blocks the packets between the node and the hosts in `others`. Returns the step that ends the block.
+fn delay_network(site: &Site<'_>, fault: Block, mut others: Vec<Host>) -> Result<Step> {
+    let Node { host, address, .. } = &site.nodes[0];
+    let family = if address.is_ipv4() { "ip" } else { "ip6" };
+    if fault.hits_source {
+        others.push(site.server_host.clone());
+        block(host, "", fault.verdict)?;
+    } else {
+        let peers = site.nodes[1..].iter().map(|peer| peer.address.to_string());
+        let peers = Vec::from_iter(peers).join(", ");
+        if !peers.is_empty() {
+            block(
+                host,
+                &format!("{family} saddr {{ {peers} }}"),
+                fault.verdict,
+            )?;
+        }
+    }
+    // A verdict on the node's own output would be an error of its system call.
+    for other in &others {
+        block(other, &format!("{family} saddr {address}"), fault.verdict)?;
+    }
+
+    others.push(host.clone());
+    Ok(at(Duration::from_secs(fault.seconds), move |_| {
+        others.iter().try_for_each(Host::open_firewall)
+    }))
 }
 
 fn watch(case: &Case, site: &mut Site<'_>, mut steps: Vec<Step>) -> Result<Outcome> {

@@ -17,14 +17,10 @@ use trunkline_interop::{hex, otp, release, workspace};
 use trunkline_released::RELEASE;
 
 use crate::case::{Case, Pattern};
-use crate::outcome::{Outcome, Runs};
+use crate::outcome::{Outcome, RUNS, Runs};
 use crate::report::{PRICES, Price};
 
 const PROJECT: &str = "compare_app";
-
-/// A case counts as worse when it is so in this many runs of both versions. Some boots race with
-/// `await`, and three runs let one such case through in a whole comparison.
-const RUNS: usize = 6;
 
 /// A case mostly waits.
 const JOBS_PER_CORE: usize = 12;
@@ -63,7 +59,7 @@ fn main() -> Result<()> {
     cases.retain(|case| patterns.is_empty() || patterns.iter().any(|it| it.matches(case)));
     ensure!(
         !cases.is_empty(),
-        "no case has these values: each has at most two, from different dimensions"
+        "no case has these values: each has at most two from different dimensions, or is fly or droplets with a fault and an application"
     );
 
     let comparison = Comparison::new(tree, &release)?;

@@ -8,21 +8,38 @@ use serde::{Deserialize, Serialize};
 /// Times that differ by at most this many seconds are equal.
 const NOISE: f64 = 1.5;
 
-/// A measure's name, its value in one of a case's runs, and the difference that doesn't count. Lower
-/// is better.
-type Measure = (&'static str, fn(&Outcome, &Runs) -> f64, f64);
+/// A case that looks worse is played this many times with both versions. Some boots race with
+/// `await`, and three runs let one such case through in a whole comparison.
+pub(crate) const RUNS: usize = 6;
+
+/// Of [`RUNS`] runs, this many must show a harm that the release never shows.
+const HARMED_RUNS: usize = 2;
+
+/// A measure's name, its value in one of a case's runs, and how that is judged. Lower is better.
+type Measure = (&'static str, fn(&Outcome, &Runs) -> f64, Kind);
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Kind {
+    /// Worse if each run is, by more than [`NOISE`].
+    Time,
+    /// Worse if each run is.
+    Count,
+    /// The application loses a node, its singleton's uniqueness or its data. The cause is often a race,
+    /// so [`HARMED_RUNS`] runs are enough.
+    Harm,
+}
 
 #[rustfmt::skip]
 pub(crate) const MEASURES: &[Measure] = &[
-    ("exits", |outcome, _| outcome.exits.into(), 0.0),
-    ("boot", |outcome, _| outcome.boot.as_secs_f64(), NOISE),
-    ("missing-at-child", |outcome, _| outcome.missing_at_child as f64, 0.0),
-    ("missing-at-end", |outcome, _| outcome.missing_at_end as f64, 0.0),
-    ("copies", |outcome, _| outcome.copies.max(1) as f64, 0.0),
-    ("two-copies", |outcome, _| outcome.two_copies.as_secs_f64(), NOISE),
-    ("no-copy", |outcome, _| outcome.no_copy.as_secs_f64(), NOISE),
-    ("second-database", |outcome, _| outcome.second_database.into(), 0.0),
-    ("warnings", |outcome, runs| runs.new_warnings(outcome).len() as f64, 0.0),
+    ("exits", |outcome, _| outcome.exits.into(), Kind::Harm),
+    ("boot", |outcome, _| outcome.boot.as_secs_f64(), Kind::Time),
+    ("missing-at-child", |outcome, _| outcome.missing_at_child as f64, Kind::Count),
+    ("missing-at-end", |outcome, _| outcome.missing_at_end as f64, Kind::Count),
+    ("copies", |outcome, _| outcome.copies.max(1) as f64, Kind::Harm),
+    ("two-copies", |outcome, _| outcome.two_copies.as_secs_f64(), Kind::Time),
+    ("no-copy", |outcome, _| outcome.no_copy.as_secs_f64(), Kind::Time),
+    ("second-database", |outcome, _| outcome.second_database.into(), Kind::Harm),
+    ("warnings", |outcome, runs| runs.new_warnings(outcome).len() as f64, Kind::Count),
 ];
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -49,27 +66,33 @@ pub(crate) struct Runs {
     pub(crate) release: Vec<Outcome>,
 }
 
-/// A measure in which each run of the tree is worse than each run of the release.
+/// A measure in which enough runs of the tree are worse than each run of the release.
 #[derive(Debug, PartialEq)]
 pub(crate) struct Difference {
     pub(crate) measure: &'static str,
     /// The release's worst value.
     pub(crate) release: f64,
-    /// The tree's worst value.
+    /// The median of the tree's worse runs, so that one run on a busy machine exceeds no price.
     pub(crate) tree: f64,
 }
 
 impl Runs {
+    /// Before the last run, one harmed run counts as a difference, so that the case is played again.
     pub(crate) fn differences(&self) -> Vec<Difference> {
-        let difference = |(measure, value, noise): &Measure| {
+        let difference = |(measure, value, kind): &Measure| {
             let value = |outcome| value(outcome, self);
             let release = self.release.iter().map(value).reduce(f64::max)?;
-            let tree = self.tree.iter().map(value).reduce(f64::max)?;
-            let is_worse = self
-                .tree
-                .iter()
-                .all(|outcome| value(outcome) > release + noise);
-            is_worse.then_some(Difference {
+            let (noise, needed) = match kind {
+                Kind::Time => (NOISE, self.tree.len()),
+                Kind::Count => (0.0, self.tree.len()),
+                Kind::Harm if self.tree.len() < RUNS => (0.0, 1),
+                Kind::Harm => (0.0, HARMED_RUNS),
+            };
+            let values = self.tree.iter().map(value);
+            let mut worse = Vec::from_iter(values.filter(|tree| *tree > release + noise));
+            worse.sort_by(f64::total_cmp);
+            let tree = *worse.get(worse.len() / 2)?;
+            (worse.len() >= needed).then_some(Difference {
                 measure,
                 release,
                 tree,
@@ -85,16 +108,6 @@ impl Runs {
             kinds.remove(&kind(line));
         }
         kinds.into_values().collect()
-    }
-
-    /// Whether a race costs only the tree a node or a database, in most of its runs.
-    pub(crate) fn is_often_fatal(&self) -> bool {
-        let count = |runs: &[Outcome]| {
-            runs.iter()
-                .filter(|it| it.exits || it.second_database)
-                .count()
-        };
-        count(&self.release) == 0 && (3..self.tree.len()).contains(&count(&self.tree))
     }
 
     /// What is wrong in each run of both versions.
@@ -138,6 +151,33 @@ mod tests {
         assert!(!worse(&[1], &[5]));
         assert!(!worse(&[5, 1], &[1, 1]));
         assert!(!worse(&[5, 5], &[1, 5]));
+    }
+
+    #[test]
+    fn one_new_exit_keeps_a_case_open_and_two_of_six_fail_it() {
+        // Each `x` is a run in which a node exits.
+        let differs = |tree: &str, release: &str| {
+            let outcome = |run| Outcome {
+                exits: run == 'x',
+                ..Outcome::default()
+            };
+            let [tree, release] = [tree, release].map(|runs| runs.chars().map(outcome).collect());
+            !Runs { tree, release }.differences().is_empty()
+        };
+        assert!(differs("x....", "....."));
+        assert!(!differs("x.....", "......"));
+        assert!(differs("x....x", "......"));
+        assert!(!differs("xxxxxx", ".....x"));
+    }
+
+    #[test]
+    fn difference_has_the_median_and_not_the_worst_run() {
+        let boot = |seconds| Outcome {
+            boot: Duration::from_secs(seconds),
+            ..Outcome::default()
+        };
+        let (tree, release) = ([18, 15, 16].map(boot).into(), [5, 5, 5].map(boot).into());
+        assert_eq!(Runs { tree, release }.differences()[0].tree, 16.0);
     }
 
     #[test]

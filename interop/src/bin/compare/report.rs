@@ -13,7 +13,7 @@ pub(crate) const PRICES: &str = "interop/prices.txt";
 #[derive(Debug)]
 pub(crate) struct Price {
     cases: Pattern,
-    /// The highest value of each measure that may be worse.
+    /// The highest median of each measure that may be worse.
     bounds: BTreeMap<&'static str, f64>,
     reason: String,
 }
@@ -55,7 +55,7 @@ impl Price {
 
 /// Returns the number of cases that are worse than the prices allow.
 pub(crate) fn print(results: &[(&Case, Runs)], prices: &[Price]) -> usize {
-    let (mut worse, mut wrong, mut races) = (Vec::new(), Vec::new(), Vec::new());
+    let (mut worse, mut wrong) = (Vec::new(), Vec::new());
     let mut intended = BTreeMap::<&str, Vec<Row<'_>>>::new();
     for (case, runs) in results {
         let mut by_price = BTreeMap::<_, Vec<_>>::new();
@@ -68,16 +68,12 @@ pub(crate) fn print(results: &[(&Case, Runs)], prices: &[Price]) -> usize {
             let rows = reason.map_or(&mut worse, |reason| intended.entry(reason).or_default());
             rows.push((case, describe(&differences, runs)));
         }
-        if runs.is_often_fatal() {
-            races.push((*case, "a node exits, or makes a second database".to_owned()));
-        }
         if let Some(fault) = runs.common_fault().filter(|_| case.lasting_peers() > 0) {
             wrong.push((*case, fault.to_owned()));
         }
     }
 
     section("Wrong in both versions, beside a running peer", wrong);
-    section("Worse in most runs, but not in all", races);
     for (reason, rows) in intended {
         section(&format!("Intended: {reason}"), rows);
     }
@@ -112,7 +108,7 @@ fn section(title: &str, mut rows: Vec<Row<'_>>) {
         let shared = values.max_by_key(|value| rows.iter().filter(|row| has(row, value)).count());
         println!("  {}", shared.unwrap_or("no unusual value"));
         for (case, text) in rows.extract_if(.., |row| shared.is_none_or(|value| has(row, value))) {
-            println!("    {:<32}{text}", case.name());
+            println!("    {:<40}{text}", case.name());
         }
     }
 }

@@ -139,6 +139,9 @@ impl<'a> Site<'a> {
             ("ABOVE", &above.to_string()),
             ("SOURCE", &self.source_of(index)),
         ]);
+        if index == 0 && !case.awaits_peers {
+            command.env("AWAIT", "0");
+        }
         if case.source == Source::Droplets {
             command.env("SSL_CERT_FILE", self.lab.dir().join("ca.pem"));
         }
