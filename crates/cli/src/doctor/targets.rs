@@ -34,6 +34,8 @@ pub(super) struct Absent<'a> {
 #[derive(Default)]
 pub(super) struct Targets {
     pub(super) nodes: BTreeSet<NodeName>,
+    /// The nodes that the user has named: as NODE, or else in `[node] name` or `RELEASE_NODE`.
+    pub(super) named: BTreeSet<NodeName>,
     /// Whether the nodes must be connected. Nodes that only share a host may belong to different
     /// applications.
     pub(super) is_one_cluster: bool,
@@ -53,6 +55,7 @@ impl Targets {
             for text in request.nodes {
                 targets.add_named(text, request, cx).await;
             }
+            targets.named.clone_from(&targets.nodes);
         } else if !agents.is_empty() {
             targets.add(
                 "served by an agent",
@@ -66,7 +69,10 @@ impl Targets {
                 "RELEASE_NODE"
             };
             match name::given(config.as_ref(), &cx.env) {
-                Ok(Some(node)) => targets.add(origin, vec![node]),
+                Ok(Some(node)) => {
+                    targets.named.insert(node.clone());
+                    targets.add(origin, vec![node]);
+                }
                 Ok(None) => {
                     let port = identity::epmd_port(&cx.env)?;
                     targets

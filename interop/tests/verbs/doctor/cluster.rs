@@ -117,42 +117,6 @@ fn partition_changed_cookie_held_lock_and_stopped_member_fail() -> Result<()> {
 }
 
 #[test]
-fn ports_that_close_behind_open_links_fail_unless_only_this_host_is_locked_out() -> Result<()> {
-    let mut site = Site::new()?;
-    let hosts = [site.server.clone(), site.lab.host(2)?];
-    let start = |host| node_on(host, "app", "-kernel inet_dist_listen_min 9100");
-    let (a, b) = (start(&hosts[0])?, start(&hosts[1])?);
-    connect(&a, &b);
-    a.eval("global:sync()")?;
-    let close = |from: &str, port: u16| {
-        let rule = format!("iif != lo {from} tcp dport {port} tcp flags & (syn | ack) == syn drop");
-        hosts.iter().try_for_each(|host| host.firewall(&[&rule]))
-    };
-
-    hosts[1].firewall(&["ip saddr 10.20.0.9 drop"])?;
-    site.fails(&[a.name()], &[])?;
-
-    site.desk = site.server.clone();
-    hosts[0].firewall(&["iif != lo tcp dport 9100 tcp flags & (syn | ack) == syn drop"])?;
-    site.fails(&[], &["paths/port_unreachable"])?.says(
-        "paths",
-        "app@10.20.0.2 can't reach port 9100 of app@10.20.0.1",
-    );
-    close("", 9100)?;
-    site.fails(&[], &["paths/port_unreachable"])?.says(
-        "paths",
-        "can't reach port 9100 of app@10.20.0.1, port 9100 of app@10.20.0.2",
-    );
-    close("ip saddr 10.20.0.1", 4369)?;
-    site.fails(&[], &["paths/epmd_unreachable", "paths/port_unreachable"])?
-        .says(
-            "paths",
-            "app@10.20.0.1 can't reach the EPMD of app@10.20.0.2",
-        );
-    Ok(())
-}
-
-#[test]
 fn missing_connection_fails_and_is_not_made() -> Result<()> {
     let site = Site::new()?;
     let flags = "-kernel prevent_overlapping_partitions false";

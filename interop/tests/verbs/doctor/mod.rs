@@ -2,6 +2,7 @@
 
 mod agent;
 mod agents_way;
+mod closed_ports;
 mod cluster;
 mod first_cause;
 mod gate;
