@@ -128,7 +128,7 @@ fn host_without_the_agent_dials_no_listed_peer_and_says_where_to_run() -> Result
 }
 
 #[test]
-fn agent_without_a_socket_is_not_said_to_be_on_another_host() -> Result<()> {
+fn agent_without_a_socket_is_a_warning_with_and_without_node() -> Result<()> {
     let mut site = Site::new()?;
     site.desk = site.server.clone();
     let node = site.node("app", "")?;
@@ -141,8 +141,12 @@ fn agent_without_a_socket_is_not_said_to_be_on_another_host() -> Result<()> {
         ("XDG_RUNTIME_DIR", elsewhere),
         ("TRUNKLINE_TEST_ISOLATED", "1".to_owned()),
     ];
-    site.finds(&[node.name()], &[], &["source/not_checked"])?
-        .says("source", "RuntimeDirectory=");
+    // As with the package, the command finds no list in a file.
+    fs::remove_file(site.server.dir().join("trunkline.toml"))?;
+    for args in [&[node.name()][..], &[]] {
+        site.finds(args, &[], &["source/not_checked"])?
+            .says("source", "RuntimeDirectory=");
+    }
     Ok(())
 }
 
