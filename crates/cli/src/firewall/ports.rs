@@ -26,7 +26,8 @@ pub(crate) struct PortRange {
 }
 
 impl PortRange {
-    /// Reads ports and ranges as nft or ufw prints them. nft joins adjacent ports, also below 1024.
+    /// Reads the ports and ranges of an existing rule of nft, ufw or DigitalOcean. Unlike a range of
+    /// `--port`, such a range may begin below 1024.
     pub(super) fn of_rule(text: &str) -> Vec<Self> {
         let range = |word: &str| {
             let (first, last) = word.split_once(['-', ':']).unwrap_or((word, word));

@@ -38,9 +38,14 @@ fn rules_are_added_only_to_a_covering_firewall() -> Result<()> {
         "{said:?}"
     );
 
-    let wide = json!({"protocol": "tcp", "ports": "0", "sources": {"addresses": ["10.0.0.0/8"]}});
     let rule = |ports| json!({"protocol": "tcp", "ports": ports, "sources": {"tags": ["web"]}});
-    for (key, value) in [("tags", json!("web")), ("droplet_ids", json!(droplet.id))] {
+    // The API writes "all ports" as 0, and Terraform as a range.
+    for (key, value, all_ports) in [
+        ("tags", json!("web"), "0"),
+        ("droplet_ids", json!(droplet.id), "1-65535"),
+    ] {
+        let wide =
+            json!({"protocol": "tcp", "ports": all_ports, "sources": {"addresses": ["0.0.0.0/0"]}});
         let covering = json!({"id": "f-1", "name": "web", key: [value], "inbound_rules": [wide], "outbound_rules": null});
         api.all().push(covering.clone());
         let said = firewall(&host, 0, &dry_run)?;
@@ -49,7 +54,7 @@ fn rules_are_added_only_to_a_covering_firewall() -> Result<()> {
                 .contains("add-rules f-1 --inbound-rules 'protocol:tcp,ports:4369,tag:web "),
             "{said:?}"
         );
-        ensure!(said.err.contains("also opens"), "{said:?}");
+        ensure!(said.err.contains("also opens TCP 1-65535"), "{said:?}");
         assert_eq!(api.all()[200], covering);
         for word in ["changed", "unchanged"] {
             assert!(firewall(&host, 0, &apply)?.out.starts_with(word));
