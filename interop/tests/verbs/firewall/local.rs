@@ -18,6 +18,7 @@ const COOKIE: &str = "firewall-0123456789-abcdefghij";
 const PATIENCE: Duration = Duration::from_secs(60);
 /// EPMD, and a port of the guide's range.
 const CLUSTER: [u16; 2] = [4369, 9375];
+const REBOOT: &str = "these rules end at the next reboot";
 
 #[test]
 fn nftables_admits_members_only() -> Result<()> {
@@ -107,11 +108,18 @@ fn admits_members_only(
     let (dry_run, apply) = guide(backend)?;
     list(host, &member)?;
     let original = rules()?;
-    assert!(firewall(host, 0, &dry_run)?.out.contains(&live.to_string()));
+    let said = firewall(host, 0, &dry_run)?;
+    assert!(
+        said.out.contains(&live.to_string()) && !said.err.contains(REBOOT),
+        "{said:?}"
+    );
     assert_eq!(rules()?, original);
     expect(&outsider, host, &CLUSTER, true)?;
 
-    assert!(firewall(host, 0, &apply)?.out.starts_with("changed"));
+    let said = firewall(host, 0, &apply)?;
+    assert!(said.out.starts_with("changed"), "{said:?}");
+    // ufw saves its rules.
+    assert_eq!(said.err.contains(REBOOT), backend == "nftables", "{said:?}");
     let ping = || {
         Some(peer.eval(&format!("net_adm:ping('{}')", own.name())).ok()? == "pong")
             .filter(|pong| *pong)
@@ -186,7 +194,8 @@ fn admits_members_only(
     firewall(host, 0, &second)?;
     assert!(firewall(host, 0, &second)?.out.starts_with("unchanged"));
 
-    firewall(host, 0, &format!("{backend} --remove --apply"))?;
+    let said = firewall(host, 0, &format!("{backend} --remove --apply"))?;
+    assert!(!said.err.contains(REBOOT), "{said:?}");
     assert_eq!(rules()?, original);
     Ok(())
 }
