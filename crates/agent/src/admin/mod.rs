@@ -226,7 +226,7 @@ mod tests {
             let topology = |name: &str| {
                 serde_json::json!({
                     "name": name, "strategy": "dns", "state": "active", "listed": 1,
-                    "lists_self": true, "stays": false, "sources": [], "peers": peers,
+                    "lists_self": true, "sources": [], "peers": peers,
                 })
             };
             let status = serde_json::from_value(serde_json::json!({

@@ -98,7 +98,6 @@ pub(super) struct Answer {
     pub(super) listed: Vec<String>,
     pub(super) records: Vec<Record>,
     /// The records of any age whose fault the agent's status has now.
-    #[serde(default)]
     pub(super) present: Vec<Record>,
 }
 

@@ -293,7 +293,7 @@ mod tests {
             "node": { "name": "a@h", "attached": true, "reason": null, "cookie_source": "", "epmd_port": 4369 },
             "topologies": [{
                 "name": "the \"web\"\n", "strategy": "digitalocean", "state": "active", "alarm": null,
-                "listed": 3, "lists_self": true, "stays": false,
+                "listed": 3, "lists_self": true,
                 "sources": [{
                     "id": "tag", "kind": "authoritative", "last_answer_ms": 2500, "error": "no",
                     "requests": 12, "errors": 3, "quota": { "limit": 5000, "remaining": 4988, "reset_ms": 9 },

@@ -105,7 +105,7 @@ mod tests {
         let pause = |n| serde_json::json!({ "at_ms": n * 60_000, "event": "paused" });
         let answer = serde_json::json!({
             "version": 1, "now_ms": now_ms(), "run": 1, "next": 1, "cut": false, "listed": [],
-            "records": Vec::from_iter((1..=MAX_INCIDENTS + 2).map(pause)),
+            "records": Vec::from_iter((1..=MAX_INCIDENTS + 2).map(pause)), "present": [],
         });
         let mut merged = Merged::new(DAY, MAX_BYTES);
         merged.take(
@@ -121,7 +121,7 @@ mod tests {
         let mut merged = Merged::new(DAY, MAX_BYTES);
         for (node, cut) in [("a@h", false), ("b@h", true)] {
             let answer = serde_json::json!({
-                "version": 1, "now_ms": 0, "run": 1, "next": 1, "cut": cut, "listed": [], "records": [],
+                "version": 1, "now_ms": 0, "run": 1, "next": 1, "cut": cut, "listed": [], "records": [], "present": [],
             });
             let reply = Reply::of_json(answer.to_string().as_bytes(), 0);
             merged.take(&node.parse().unwrap(), reply);

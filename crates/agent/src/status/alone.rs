@@ -43,7 +43,7 @@ mod tests {
             "version": "0.1.0", "pid": 1, "uptime_ms": 1, "unlisted": [], "links": [], "broken_paths": [],
             "node": {"name": "a@h", "attached": true, "cookie_source": "", "epmd_port": 4369},
             "topologies": [{
-                "name": "web", "strategy": "dns", "state": "active", "listed": 1, "lists_self": true, "stays": false,
+                "name": "web", "strategy": "dns", "state": "active", "listed": 1, "lists_self": true,
                 "sources": [{"id": "web", "requests": 0, "errors": 0, "kind": "sampling"}], "peers": [],
             }],
         });

@@ -144,8 +144,7 @@ pub struct TopologyStatus {
     pub name: String,
     /// The strategy's name.
     pub strategy: String,
-    /// `active`, or `off` when the configuration switches the topology off. An agent of 871d77f8 also
-    /// says `left`.
+    /// `active`, or `off` when the configuration switches the topology off.
     pub state: String,
     /// Why it is off, when it is.
     pub off: Option<String>,
@@ -153,7 +152,9 @@ pub struct TopologyStatus {
     pub alarm: Option<String>,
     /// What to do about the alarm.
     pub cure: Option<String>,
-    /// Only an agent of 871d77f8 sets it, if its node can't leave. Its commands demand the key.
+    /// Always false, and nothing reads it. The commands of f6b39089 refuse a status without this
+    /// key. Ours accept one, so a later release can drop the key.
+    #[serde(default)]
     pub stays: bool,
     /// How many nodes it lists, including this one.
     pub listed: usize,

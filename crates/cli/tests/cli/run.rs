@@ -218,6 +218,8 @@ fn status_shows_why_a_topology_is_off() {
     assert!(status.contains(off), "{status}");
     let on = "\"name\":\"list\",\"strategy\":\"epmd\",\"state\":\"active\",\"off\":null";
     assert!(status.contains(on), "{status}");
+    // The commands of f6b39089 refuse a status without this key.
+    assert!(status.contains("\"stays\":false"), "{status}");
 }
 
 #[test]

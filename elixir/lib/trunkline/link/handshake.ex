@@ -32,7 +32,7 @@ defmodule Trunkline.Link.Handshake do
   @doc "Whether an agent is connected to the node's own port. The VM can't refuse it, so the package's agent gives way."
   @spec other_agent?() :: boolean()
   def other_agent? do
-    Enum.any?(Node.list(:hidden), &(Atom.to_string(&1) in ["rem-trunkline-#{node()}", "trunkline-#{node()}"]))
+    Enum.any?(Node.list(:hidden), &(Atom.to_string(&1) == "rem-trunkline-#{node()}"))
   end
 
   defp admit(socket) do

@@ -76,9 +76,9 @@ fn records_begin_with_the_oldest_of_any_agent_also_if_that_is_not_asked_for() {
     assert_eq!(merged.first_ms(), Some(now - 4996));
     ask(&mut merged, "restarted", &store([7, now - 9]), [now, now]);
     assert_eq!(merged.first_ms(), Some(7));
-    let old = br#"{"version":1,"now_ms":0,"run":1,"next":1,"cut":false,"listed":[],"records":[]}"#;
-    merged.take(&name("old"), Reply::of_json(old, now));
-    assert!(merged.has_answer_of(&name("old")));
+    let empty = br#"{"version":1,"now_ms":0,"run":1,"next":1,"cut":false,"first_ms":null,"listed":[],"records":[],"present":[]}"#;
+    merged.take(&name("empty"), Reply::of_json(empty, now));
+    assert!(merged.has_answer_of(&name("empty")));
     assert_eq!(merged.first_ms(), None);
 }
 

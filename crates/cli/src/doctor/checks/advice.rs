@@ -72,7 +72,7 @@ mod tests {
         let offers = |strategy: &str, state: &str, why: &Reason| {
             let topology = json!({
                 "name": "web", "strategy": strategy, "state": "active", "listed": 2,
-                "lists_self": true, "stays": false, "sources": [],
+                "lists_self": true, "sources": [],
                 "peers": [{
                     "node": "db@10.0.0.9", "state": state, "health": "failing", "failures": 0,
                     "missing": false, "labels": {}, "sources": [],

@@ -135,7 +135,7 @@ mod tests {
 
     fn topology(strategy: &str, error: Option<&str>) -> TopologyStatus {
         let status = json!({
-            "name": "web", "strategy": strategy, "state": "active", "listed": 1, "lists_self": true, "stays": false,
+            "name": "web", "strategy": strategy, "state": "active", "listed": 1, "lists_self": true,
             "sources": [{"id": "web", "requests": 0, "errors": 0, "kind": "sampling", "error": error}], "peers": [],
         });
         serde_json::from_value(status).unwrap()

@@ -53,7 +53,7 @@ fn status(topologies: &Value, more: Value) -> AgentStatus {
 fn topology(name: &str, peers: &[Value], more: Value) -> Value {
     let topology = json!({
         "name": name, "strategy": "dns", "state": "active", "alarm": null, "listed": 1,
-        "lists_self": true, "stays": false, "peers": peers,
+        "lists_self": true, "peers": peers,
         "sources": [{"id": format!("{name}/a"), "requests": 0, "errors": 0, "kind": "sampling", "last_answer_ms": 3100}],
     });
     with(topology, more)
@@ -95,10 +95,9 @@ fn problems_come_first() {
             "far",
             &peers[..1],
             json!({
-                "alarm": "Mnesia runs with b@h", "cure": "list it again", "stays": true, "sources": [failing],
+                "alarm": "the list is empty", "cure": "check the query", "sources": [failing],
             })
         ),
-        topology("old", &[], json!({"state": "left"})),
     ]);
     let more = json!({
         "broken_paths": [["app@10.0.0.6", "app@10.0.0.10"]],
@@ -108,8 +107,7 @@ fn problems_come_first() {
     assert_snapshot!(text(&status(&topologies, more), PLAIN), @r#"
     app@10.0.0.5: 2 of 6 peers connected · the source far/droplets fails
     topologies:
-      far: our own node is no longer listed, but cannot leave: Mnesia runs with b@h · list it again
-      old: our own node is no longer listed, and has left · list it again and it returns
+      far: the list is empty · check the query
     not connected:
       app@10.0.0.9  cookie_mismatch: the cookies differ · give both the same · tried 7 times, again in 4 min
       app@10.0.0.3  closed: closed in the greeting · tried 9 times
@@ -122,7 +120,6 @@ fn problems_come_first() {
     sources:
       far/droplets  error: the API says\n\u{1b}[31m"no" · wait · last answer 2 h 1 min ago
       web/a         last answer 3 s ago
-      old/a         last answer 3 s ago
     connected:
       app@10.0.0.10  for 3 d 3 h, fails its health check
       app@10.0.0.6   for 1 min 5 s

@@ -242,18 +242,9 @@ fn topology(topology: &TopologyStatus) -> Option<String> {
     if let Some(why) = &topology.off {
         return Some(format!("{name}: off, {why}"));
     }
-    if topology.state == "left" {
-        return Some(format!(
-            "{name}: our own node is no longer listed, and has left · list it again and it returns"
-        ));
-    }
     let alarm = alarm.as_ref()?;
-    let stays = match topology.stays {
-        true => "our own node is no longer listed, but cannot leave: ",
-        false => "",
-    };
     let cure = topology.cure.as_deref().unwrap_or_default();
-    Some(join(&[&format!("{name}: {stays}{alarm}"), cure]))
+    Some(join(&[&format!("{name}: {alarm}"), cure]))
 }
 
 fn is_connected(peer: &PeerStatus) -> bool {
