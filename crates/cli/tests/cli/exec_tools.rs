@@ -4,11 +4,14 @@ use std::fs;
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
 use std::process::Command;
 
-use crate::support::host::{Host, SECRET};
+use crate::support::host::{Host, Running, SECRET};
 use crate::support::{stdout, trunkline};
 use insta::assert_snapshot;
 
 const TEMPLATE: &str = "-name ${RELEASE_NODE}\n-setcookie ${RELEASE_COOKIE}\n";
+
+/// The start of a script that mentions a cookie, and passes none.
+const MENTION: &str = "#!/bin/sh\n: no -setcookie\n";
 
 /// A relx release whose script prints the variables that matter to it.
 fn relx(host: &Host, vm_args: &str) -> String {
@@ -75,108 +78,75 @@ fn relx_gets_the_cookie_file_only_without_setcookie() {
         (&format!("{name}-args_file /etc/more.args\n"), false),
     ] {
         let host = Host::new();
-        let mut command = host.exec("", &[&relx(&host, vm_args), "foreground"]);
-        let seen = host.seen(command.env("HOME", host.dir.path()));
-        assert_eq!(seen, "exit 0\nstdout: foreground <> <>\n");
-        let text = fs::read_to_string(host.path(".erlang.cookie")).ok();
-        assert_eq!(
-            text.as_deref().map(str::trim_end),
-            gets_file.then_some(SECRET)
-        );
-    }
-}
-
-#[test]
-fn relx_is_not_started_with_another_cookie_in_the_users_own_file() {
-    let host = Host::new();
-    let app = relx(&host, "-name ${RELEASE_NODE}\n");
-    let seen = |cookie: &str| {
-        fs::write(host.path(".erlang.cookie"), cookie).unwrap();
-        let mut command = host.exec("", &[&app, "foreground"]);
-        host.seen(command.env("HOME", host.dir.path()))
-    };
-    assert_snapshot!(seen("MADEBYERLATANEARLIERSTART"), @r"
-    exit 1
-    stderr: trunkline: the release reads this file, which has another cookie than RELEASE_COOKIE · DIR/.erlang.cookie · delete that file; if its cookie is the right one, put that into RELEASE_COOKIE
-    ");
-    assert!(seen(SECRET).contains("stdout: foreground"));
-}
-
-#[test]
-fn script_of_a_relx_release_that_gives_a_cookie_gets_no_file_and_no_refusal() {
-    let guides = ": trunkline env --with-cookie\nexport RELX_COOKIE=\"$RELEASE_COOKIE\"\n";
-    let links = format!("{guides}ln -sf secret ~/.erlang.cookie\n");
-    let calls = "app/bin/my_app foreground\n";
-    let flags = format!("export ERL_FLAGS=\"-setcookie $RELEASE_COOKIE\"\n{calls}");
-    let checks = format!(": ${{RELEASE_COOKIE:?set the cookie}}\n{calls}");
-    for (script, text, cmd, gets_file, is_refused) in [
-        ("app/bin/start", guides, "app/bin/start", true, true),
-        (
-            "unused",
-            "",
-            "env A=1&2 app/bin/my_app foreground",
-            true,
-            false,
-        ),
-        ("entry", calls, "./entry", true, false),
-        (
-            "entry",
-            "\"$@\"\n",
-            "./entry app/bin/my_app foreground",
-            true,
-            false,
-        ),
-        ("app/bin/start", &links, "app/bin/start", false, false),
-        ("entry", &flags, "./entry", false, false),
-        ("entry", &checks, "./entry", true, false),
-        (
-            "app/vm.args",
-            "-setcookie a\n",
-            "app/bin/my_app foreground",
-            false,
-            false,
-        ),
-    ] {
-        let host = Host::new();
-        relx(&host, "-name ${RELEASE_NODE}\n");
-        host.script("app/releases/0.1.0/my_app.rel", "");
-        host.script(script, &format!("#!/bin/sh\n{text}"));
-        let start = |cookie: &str| {
-            let mut command = host.exec("", &Vec::from_iter(cmd.split(' ')));
-            command.current_dir(host.dir.path());
-            host.seen(
-                command
-                    .env("HOME", host.dir.path())
-                    .env("RELEASE_COOKIE", cookie),
-            )
-        };
+        let app = relx(&host, vm_args);
+        let mentions = host.script("app/bin/start", &format!("{MENTION}{app} \"$@\"\n"));
         let file = host.path(".erlang.cookie");
-        let seen = start(SECRET);
-        assert_eq!(file.is_file(), gets_file, "{cmd}: {text}: {seen}");
-
-        fs::remove_file(&file).ok();
-        fs::write(&file, SECRET).unwrap();
-        let seen = start("aNewOne-QWERTZUIOPASDF");
-        assert_eq!(
-            !seen.starts_with("exit 0"),
-            is_refused,
-            "{cmd}: {text}: {seen}"
-        );
+        for script in [&app, mentions.to_str().unwrap()] {
+            let mut command = host.exec("", &[script, "foreground"]);
+            let seen = host.seen(command.env("HOME", host.dir.path()));
+            assert_eq!(seen, "exit 0\nstdout: foreground <> <>\n");
+            let text = fs::read_to_string(&file).ok();
+            assert_eq!(
+                text.as_deref().map(str::trim_end),
+                gets_file.then_some(SECRET)
+            );
+            fs::remove_file(&file).ok();
+        }
     }
+}
+
+#[test]
+fn script_that_mentions_a_cookie_draws_no_warning_and_holds_no_lock() {
+    let host = Host::new();
+    relx(&host, "-name ${RELEASE_NODE}\n");
+    let file = host.path(".erlang.cookie");
+    let entry = host.script("app/bin/start", MENTION);
+    let start = |home: &str, cookie: &str| {
+        let mut command = host.exec("", &[entry.to_str().unwrap()]);
+        command.env("HOME", host.path(home));
+        let seen = host.seen(command.env("RELEASE_COOKIE", cookie));
+        assert_eq!(seen, "exit 0\n");
+        let text = fs::read_to_string(&file).unwrap_or_default();
+        text.trim_end().to_owned()
+    };
+    assert_eq!(start("nonexistent", SECRET), "");
+
+    // `erl` would halt at a file with this cookie.
+    let mut command = host.exec("", &[entry.to_str().unwrap()]);
+    command.env("RELEASE_COOKIE", "QWERTZUIOPASDFGHJKL-\u{7f}");
+    let seen = host.seen(command.env("HOME", host.dir.path()));
+    assert!(seen.starts_with("exit 0") && !file.exists(), "{seen}");
+
+    let other = Host::new();
+    let script = format!("{MENTION}echo ready; exec sleep 600\n");
+    let script = host.script("app/bin/serve", &script);
+    let mut command = other.exec("", &[script.to_str().unwrap()]);
+    command.env("HOME", host.dir.path());
+    let running = Running::start(command);
+    assert_eq!(running.next_line(), "ready");
+    let new = "aNewOne-QWERTZUIOPASDF";
+    assert_eq!(start("", new), new);
+
+    fs::write(&file, SECRET).unwrap();
+    assert_eq!(start("", new), SECRET);
 }
 
 #[test]
 fn own_cookie_file_is_closed_to_the_group_again() {
     let host = Host::new();
     let file = host.path(".erlang.cookie");
-    let mut command = host.exec("", &[&relx(&host, "-name ${RELEASE_NODE}\n"), "foreground"]);
-    host.seen(command.env("HOME", host.dir.path()));
-    fs::set_permissions(&file, fs::Permissions::from_mode(0o660)).unwrap();
-    assert_eq!(
-        host.seen(&mut command),
-        "exit 0\nstdout: foreground <> <>\n"
-    );
-    assert_eq!(fs::metadata(&file).unwrap().mode() & 0o777, 0o600);
+    let app = relx(&host, "-name ${RELEASE_NODE}\n");
+    let mentions = host.script("app/bin/start", &format!("{MENTION}{app} \"$@\"\n"));
+    for script in [&app, mentions.to_str().unwrap()] {
+        let mut command = host.exec("", &[script, "foreground"]);
+        host.seen(command.env("HOME", host.dir.path()));
+        fs::set_permissions(&file, fs::Permissions::from_mode(0o660)).unwrap();
+        assert_eq!(
+            host.seen(&mut command),
+            "exit 0\nstdout: foreground <> <>\n"
+        );
+        assert_eq!(fs::metadata(&file).unwrap().mode() & 0o777, 0o600);
+    }
 }
 
 #[test]
