@@ -335,6 +335,11 @@ impl Host {
         }
     }
 
+    /// Kills all processes on this host.
+    pub fn kill_all(&self) {
+        self.namespace.kill_all();
+    }
+
     /// Simulates a power cut. Disconnects the cable first, so that peers see no connection close,
     /// then kills all processes.
     pub fn pull_the_plug(&self) -> Result<()> {

@@ -28,6 +28,7 @@ mod release_with_package;
 mod release_without_epmd;
 mod release_without_step;
 mod releases;
+mod relx_cookie;
 mod rust_guide;
 mod secrets;
 mod static_binary;
