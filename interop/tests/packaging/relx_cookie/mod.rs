@@ -6,7 +6,13 @@
 
 mod site;
 
+use std::fs;
+use std::os::unix::fs::{MetadataExt as _, chown};
+
 use anyhow::Result;
+use trunkline_interop::netns::Lab;
+use trunkline_interop::process::run;
+use trunkline_interop::workspace;
 
 use self::Home::{Empty, OfExec, OfOtp, ReadOnly, Shared};
 use self::Outcome::{Attached, Detached, Ends, Refused};
@@ -117,6 +123,25 @@ fn node_of_relx_gets_the_expected_cookie_with_each_start_script_in_each_home() -
         }
     }
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+    Ok(())
+}
+
+#[test]
+fn file_that_root_creates_belongs_to_the_owner_of_the_home() -> Result<()> {
+    let lab = Lab::new()?;
+    let host = lab.host(1)?;
+    let home = host.dir().join("home");
+    fs::create_dir(&home)?;
+    chown(&home, Some(1234), None)?;
+    let topology = "[topologies.alone]\nstrategy = 'epmd'\nhosts = ['my_app@127.0.0.1']";
+    fs::write(host.dir().join("trunkline.toml"), topology)?;
+
+    let mut exec = host.command(workspace::trunkline());
+    exec.args(["exec", "--for", "erl", "--", "true"])
+        .env("HOME", &home)
+        .env("RELEASE_NODE", "my_app@127.0.0.1");
+    run(exec.env("RELEASE_COOKIE", GIVEN))?;
+    assert_eq!(fs::metadata(home.join(".erlang.cookie"))?.uid(), 1234);
     Ok(())
 }
 
