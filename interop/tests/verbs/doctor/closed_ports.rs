@@ -89,7 +89,12 @@ fn without_an_agent_only_named_nodes_and_those_of_libcluster_are_tested() -> Res
 fn with_an_agent_its_node_and_the_listed_peers_are_tested_until_they_leave_the_list() -> Result<()>
 {
     let mut site = Site::new()?;
-    let hosts = [site.server.clone(), site.lab.host(2)?, site.lab.host(3)?];
+    let hosts = [
+        site.server.clone(),
+        site.lab.host(2)?,
+        site.lab.host(3)?,
+        site.lab.host(4)?,
+    ];
     site.desk = hosts[1].clone();
     let resolve = |pod: &str| {
         hosts.iter().try_for_each(|host| {
@@ -117,12 +122,32 @@ fn with_an_agent_its_node_and_the_listed_peers_are_tested_until_they_leave_the_l
     refuse(&hosts[1], "tcp dport 9100")?;
     site.fails(&[], &["paths/port_unreachable"])?
         .says("paths", "can't reach port 9100 of app@10.20.0.2");
+    // The command finds neither the agent's socket nor its list, as on a read-only root.
+    let elsewhere = hosts[1].dir().join("other").display().to_string();
+    let config = ["trunkline.toml", "hidden.toml"].map(|name| hosts[1].dir().join(name));
+    fs::rename(&config[0], &config[1])?;
+    site.env = vec![
+        ("XDG_RUNTIME_DIR", elsewhere),
+        ("TRUNKLINE_TEST_ISOLATED", "1".to_owned()),
+    ];
+    site.fails(&[], &["paths/port_unreachable"])?
+        .says("source", "RuntimeDirectory=");
+    site.env.clear();
+    fs::rename(&config[1], &config[0])?;
     hosts[1].open_firewall()?;
 
     let shell = start(&hosts[1], "me@127.0.0.1", 9101)?;
     join(&shell, &[&first, &own, &pod])?;
     site.fails(&[], &[])?.says("members", shell.name());
     drop(shell);
+
+    // The members refuse a laptop's new connections.
+    let laptop = start(&hosts[3], "laptop@10.20.0.4", 9100)?;
+    join(&laptop, &[&first, &own, &pod])?;
+    refuse(&hosts[0], "ip saddr 10.20.0.4")?;
+    site.fails(&[], &[])?.says("members", laptop.name());
+    drop(laptop);
+    hosts[0].open_firewall()?;
 
     // A listed name must resolve. A pod that stops leaves the list too, and keeps its links.
     resolve("")?;
