@@ -9,7 +9,9 @@ use std::io;
 use trunkline_agent::identity::cookie::of_user;
 use trunkline_discovery::platform::{Env, FoundCookie};
 
-use super::{Candidate, NAME, create, fits_file, open_folder, path, script, try_lock};
+use super::{
+    Candidate, NAME, create, fits_file, log_creation, open_folder, path, script, try_lock,
+};
 
 /// Creates a missing file unless the shell `code` writes it, and renews the file of `exec` unless a
 /// node uses it.
@@ -38,7 +40,7 @@ fn write(cookie: &FoundCookie, code: &str, env: &Env) -> io::Result<()> {
 
     let is_needed = of_user(env).is_none() && !script::writes_file(code, env);
     match path(env) {
-        Some(path) if is_needed => create(&path, cookie),
+        Some(path) if is_needed => create(&path, cookie).inspect(|()| log_creation(&path, cookie)),
         _ => Ok(()),
     }
 }
