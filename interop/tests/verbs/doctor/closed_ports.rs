@@ -56,6 +56,8 @@ fn without_an_agent_only_named_nodes_and_those_of_libcluster_are_tested() -> Res
     let laptop = start(&hosts[2], "laptop@10.20.0.3", 9100)?;
     join(&laptop, &[&a, &b])?;
     site.fails(&[a.name()], &[])?.says("members", laptop.name());
+    refuse(&hosts[0], "ip saddr 10.20.0.3")?;
+    site.fails(&[a.name()], &[])?;
     drop(laptop);
 
     let port_of_a = "app@10.20.0.2 can't reach port 9100 of app@10.20.0.1";
