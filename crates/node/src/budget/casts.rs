@@ -3,9 +3,16 @@
 //! A cast counts on its sender's account, as a message does. So while a function finishes casts,
 //! their sender is throttled, and none is lost.
 //!
-//! A function is stuck when it has finished none for [`STUCK_AFTER`]. Throttling would then never
-//! end, and `global` would wait behind the casts. So once the memory is used up, further casts of
-//! that function are dropped, and those that it holds stop throttling their sender.
+//! A function is stuck when it has finished no cast for [`STUCK_AFTER`]. If its casts filled the
+//! memory, throttling would never end, and `global` would wait behind them. So the node drops a
+//! further cast of a stuck function when all of this holds:
+//!
+//! - The memory is used up.
+//! - The stuck functions together hold half of the limit. Otherwise other messages have filled the
+//!   memory, and a function that is merely slow must not lose casts for that.
+//! - The sender's own casts hold more than [`LITTLE`] allows.
+//!
+//! What stuck functions hold beyond that half throttles no sender.
 
 use std::collections::{BTreeMap, HashMap};
 use std::fmt;
@@ -23,7 +30,7 @@ use crate::lock::lock;
 pub(crate) const STUCK_AFTER: Duration = Duration::from_secs(5);
 
 /// A sender whose casts hold less than the limit divided by this loses none. With the default limit
-/// that is 16 MiB, or about 2,700 small casts.
+/// that is 16 MiB, or about 27,000 small casts that wait for a thread.
 const LITTLE: usize = 64;
 
 /// The module and the name of a function, and its arity.
@@ -32,7 +39,7 @@ pub(crate) struct Function(pub(crate) [Atom; 2], pub(crate) usize);
 
 /// The functions that have casts.
 #[derive(Debug, Default)]
-pub(super) struct Backlogs(Mutex<HashMap<Function, Backlog>>);
+pub(super) struct Backlogs(Mutex<HashMap<Arc<Function>, Backlog>>);
 
 #[derive(Debug)]
 struct Backlog {
@@ -46,7 +53,8 @@ struct Backlog {
 /// Counts a cast until it has finished.
 #[derive(Debug)]
 pub(crate) struct Cast {
-    function: Function,
+    /// All casts of a function share its name, because a flood has millions of them.
+    function: Arc<Function>,
     charge: Charge,
 }
 
@@ -65,15 +73,18 @@ impl Account {
     ) -> Result<Cast, u64> {
         let budget = &self.budget;
         let mut backlogs = lock(&budget.backlogs.0);
-        let backlog = backlogs.entry(function.clone()).or_insert_with(|| Backlog {
+        let is_full = budget.used().saturating_add(size) > budget.limit;
+        let has_little = self.casts.load(Relaxed) <= budget.limit / LITTLE;
+        let may_drop = is_full && !has_little && stuck_bytes(&backlogs) >= budget.limit / 2;
+
+        let entry = backlogs.entry(Arc::new(function.clone()));
+        let function = Arc::clone(entry.key());
+        let backlog = entry.or_insert_with(|| Backlog {
             bytes: 0,
             progress: Instant::now(),
             dropped: BTreeMap::new(),
         });
-
-        let is_full = budget.used().saturating_add(size) > budget.limit;
-        let has_little = self.casts.load(Relaxed) <= budget.limit / LITTLE;
-        if is_full && !has_little && backlog.is_stuck() {
+        if may_drop && backlog.is_stuck() {
             let dropped = backlog.dropped.entry(self.node.clone()).or_default();
             *dropped += 1;
             return Err(*dropped);
@@ -83,7 +94,7 @@ impl Account {
         self.casts.fetch_add(size, Relaxed);
         self.new_casts.fetch_add(size, Relaxed);
         Ok(Cast {
-            function: function.clone(),
+            function,
             charge: self.charge(size),
         })
     }
@@ -93,10 +104,7 @@ impl Budget {
     /// The bytes that throttle no sender. Stuck casts count with at most half of the limit, so that
     /// their sender's other messages still have room.
     pub(super) fn excused(&self) -> usize {
-        let backlogs = lock(&self.backlogs.0);
-        let stuck = backlogs.values().filter(|it| it.is_stuck());
-        let stuck: usize = stuck.map(|it| it.bytes).sum();
-        stuck.saturating_sub(self.limit / 2)
+        stuck_bytes(&lock(&self.backlogs.0)).saturating_sub(self.limit / 2)
     }
 
     /// Each function and sender that has lost casts in a flood that isn't worked off, and how many.
@@ -104,12 +112,18 @@ impl Budget {
         let backlogs = lock(&self.backlogs.0);
         let mut all = Vec::new();
         for (function, backlog) in &*backlogs {
-            let dropped = backlog.dropped.iter();
+            let (function, dropped) = (&**function, backlog.dropped.iter());
             all.extend(dropped.map(|(sender, count)| (function.clone(), sender.clone(), *count)));
         }
         all.sort();
         all
     }
+}
+
+/// The bytes that the casts of all stuck functions hold.
+fn stuck_bytes(backlogs: &HashMap<Arc<Function>, Backlog>) -> usize {
+    let stuck = backlogs.values().filter(|backlog| backlog.is_stuck());
+    stuck.map(|backlog| backlog.bytes).sum()
 }
 
 impl Drop for Cast {

@@ -180,6 +180,27 @@ async fn sender_with_little_waiting_loses_no_cast_however_many_peers_there_are()
 }
 
 #[tokio::test(start_paused = true)]
+async fn slow_function_loses_no_cast_to_the_flood_of_a_healthy_one() {
+    let budget = Budget::new(6400);
+    let account = budget.account(&atom!("a@h"), FIRST);
+    let _slow = account.admit_cast(&job("slow"), 3100).unwrap();
+    sleep(STUCK_AFTER).await;
+    let _flood = account.admit_cast(&job("healthy"), 7000).unwrap();
+    let _half = account.admit_cast(&job("slow"), 100).unwrap();
+    assert!(account.admit_cast(&job("slow"), 100).is_err());
+    assert!(account.admit_cast(&job("healthy"), 100).is_ok());
+}
+
+#[tokio::test(start_paused = true)]
+async fn stuck_functions_count_together() {
+    let budget = Budget::new(6400);
+    let account = budget.account(&atom!("a@h"), FIRST);
+    let _held = ["a", "b", "c", "d"].map(|name| account.admit_cast(&job(name), 1600).unwrap());
+    sleep(STUCK_AFTER).await;
+    assert!(account.admit_cast(&job("a"), 1).is_err());
+}
+
+#[tokio::test(start_paused = true)]
 async fn pause_is_as_long_as_the_casts_of_the_last_read_are_large() {
     let budget = Budget::new(1 << 30);
     let account = budget.account(&atom!("a@h"), FIRST);
