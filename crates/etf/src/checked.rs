@@ -63,6 +63,8 @@ impl From<&[Term]> for Checked {
         for term in terms {
             term.encode_bare(&mut bytes);
         }
+        // The values may wait in a queue, whose limit counts only their length.
+        bytes.shrink_to_fit();
         Self(RawTerm::new(bytes.into()))
     }
 }

@@ -82,6 +82,7 @@ async fn call(
         } else {
             Some(router.connection_for(&node, &from).await?)
         };
+        let _awaited = connection.as_ref().map(Connection::await_answer);
         call_over(router, connection, from, server, request).await
     };
     let answered = timeout(limit, answered).await;

@@ -71,6 +71,8 @@ impl Node {
                 return call_here(router, module, function, args).await;
             }
             let connection = router.connection_for(&atom_of(node), &from).await?;
+            // Only the library's own calls drop their output.
+            let _awaited = matches!(output, Output::Shown).then(|| connection.await_answer());
             if connection.info.flags.contains(Flags::SPAWN) {
                 call(router, connection, from, name, args, options, output).await
             } else {

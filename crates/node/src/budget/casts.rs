@@ -30,7 +30,7 @@ use crate::lock::lock;
 pub(crate) const STUCK_AFTER: Duration = Duration::from_secs(5);
 
 /// A sender whose casts hold less than the limit divided by this loses none. With the default limit
-/// that is 16 MiB, or about 27,000 small casts that wait for a thread.
+/// that is 16 MiB, or about 30,000 small casts that wait for a thread.
 const LITTLE: usize = 64;
 
 /// The module and the name of a function, and its arity.

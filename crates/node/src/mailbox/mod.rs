@@ -14,7 +14,7 @@ use trunkline_etf::{Reference, Term, atom};
 use crate::lock::lock;
 use crate::wakers::Wakers;
 
-pub(crate) use self::queue::{Queue, SMALL, Taken, Undecodable, detached};
+pub(crate) use self::queue::{Queue, SMALL, Taken, Undecodable, detached, size_of_atoms};
 pub use limit::{MaxMailbox, WhenFull};
 pub use message::Message;
 

@@ -345,7 +345,7 @@ pub(crate) fn detached(raw: RawTerm) -> RawTerm {
 
 /// The memory of a frame's atoms. They count in full for each message, because a peer can send new
 /// atoms with each.
-fn size_of_atoms(atoms: &[Atom]) -> usize {
+pub(crate) fn size_of_atoms(atoms: &[Atom]) -> usize {
     let texts: usize = atoms.iter().map(|atom| atom.as_str().len()).sum();
     size_of_val(atoms) + texts
 }

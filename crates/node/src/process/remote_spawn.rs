@@ -60,6 +60,7 @@ impl Process {
         let router = &self.router;
         let me = &self.inner.pid;
         let connection = router.connection_for(&atom_of(node), me).await?;
+        let _awaited = connection.await_answer();
         let mut pending = Pending::new(router, Some(connection), me.clone());
         let group_leader = router.processes.group_leader();
         let pid = pending

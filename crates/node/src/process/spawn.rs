@@ -142,6 +142,14 @@ impl Router {
         }
     }
 
+    /// Starts a task where the program's processes run. A shutdown waits for it as for them.
+    pub(crate) fn spawn_for_program(&self, task: impl Future<Output: Send> + Send + 'static) {
+        match &self.settings.program {
+            Program::Apart { runtime, .. } => self.life.processes.spawn_on(task, runtime),
+            _ => self.life.processes.spawn(task),
+        };
+    }
+
     /// A process has ended by itself, or its future is gone.
     pub(crate) fn end_process(self: &Arc<Self>, inner: &Inner, reason: Term) {
         self.signals(|signals, fx| signals.end(inner.number, reason, fx));
@@ -241,13 +249,11 @@ impl Task {
                     end.with(reason);
                 };
                 let (run, life) = (run.instrument(span), &router.life);
-                match &router.settings.program {
-                    Program::Apart { .. } if is_built_in => {
-                        life.processes.spawn_on(run, &life.runtime)
-                    }
-                    Program::Apart { runtime, .. } => life.processes.spawn_on(run, runtime),
-                    _ => life.processes.spawn(run),
-                };
+                if is_built_in && matches!(router.settings.program, Program::Apart { .. }) {
+                    life.processes.spawn_on(run, &life.runtime);
+                } else {
+                    router.spawn_for_program(run);
+                }
             }
             Err(panic) => {
                 let reason = panicked(&end.router, &end.inner, &*panic);

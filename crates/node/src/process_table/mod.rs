@@ -121,6 +121,11 @@ impl Processes {
         self.id.pid(GROUP_LEADER)
     }
 
+    /// A pid that no process ever has.
+    pub(crate) fn unused_pid(&self) -> Pid {
+        self.id.pid(self.next_pid.fetch_add(1, Ordering::Relaxed))
+    }
+
     /// One of [`CALLERS`], for a call that no process makes.
     pub(crate) fn caller(&self) -> Pid {
         let any = self.next_reference.load(Ordering::Relaxed);

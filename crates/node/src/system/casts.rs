@@ -11,10 +11,15 @@ use trunkline_etf::{Atom, Term, term};
 use super::apply::Call;
 use crate::budget::{Account, Cast, Function, STUCK_AFTER};
 use crate::lock::lock;
+use crate::mailbox::size_of_atoms;
 use crate::router::Router;
 
 /// About the memory of a cast's process.
 const PROCESS: usize = 6 << 10;
+
+/// About the memory of a cast that waits without a process, besides its bytes and atoms.
+/// `tests/memory/cast_memory.rs` measures it.
+const WAITING: usize = 350;
 
 /// The log has the number of dropped casts this long after the first of them.
 const COUNTED_FOR: Duration = Duration::from_secs(5);
@@ -25,10 +30,25 @@ const FIX: &str = "find what that function waits for; if it is only slow, send f
 #[derive(Default)]
 pub(super) struct Unlogged(Mutex<BTreeMap<(Function, Atom), u64>>);
 
-/// `None`: the cast is dropped. Its sender doesn't learn that.
-pub(super) fn admit(router: &Arc<Router>, sender: &Arc<Account>, call: &Call) -> Option<Cast> {
+/// The memory of a cast that gets its process at once, and may decode its arguments there.
+pub(super) const fn size_with_process(call: &Call) -> usize {
+    call.args.size.saturating_add(PROCESS)
+}
+
+/// The memory of a cast that waits for its turn as it was received.
+pub(super) fn size_without_process(call: &Call) -> usize {
+    let args = call.args.values.raw();
+    args.bytes().len() + size_of_atoms(args.atoms()) + WAITING
+}
+
+/// Counts a cast of `size` bytes. `None`: the cast is dropped. Its sender doesn't learn that.
+pub(super) fn admit(
+    router: &Arc<Router>,
+    sender: &Arc<Account>,
+    call: &Call,
+    size: usize,
+) -> Option<Cast> {
     let function = Function(call.name.clone(), call.args.count);
-    let size = call.args.size.saturating_add(PROCESS);
     let dropped = match sender.admit_cast(&function, size) {
         Ok(cast) => return Some(cast),
         Err(dropped) => dropped,

@@ -5,6 +5,7 @@
 //! To add a registered process, add a file here and a row to [`REGISTERED`]. No other process can
 //! then register that name.
 
+mod admission;
 mod apply;
 mod builtins;
 mod casts;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use trunkline_etf::{Atom, Pid, Term, term};
 
-use super::apply::{Call, exit_reason};
+use super::apply::Call;
 use super::exports::Exception;
 use super::tagged;
 use crate::Dest;
@@ -35,10 +35,7 @@ fn handle(router: &Arc<Router>, sender: &Atom, message: &Term) -> Option<()> {
             let ("cast", [parts @ .., _]) = tagged(request)? else {
                 return None;
             };
-            Call::parse(parts)?
-                .admit(router, sender, false)
-                .ok()?
-                .run(exit_reason);
+            Call::parse(parts)?.cast(router, sender).ok()?;
         }
         [from, request] => {
             let from = from.as_pid()?;

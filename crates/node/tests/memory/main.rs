@@ -9,6 +9,7 @@ mod sample;
 mod support;
 
 mod allocations;
+mod cast_memory;
 mod idle_connection_memory;
 mod mailbox_memory;
 mod reconnect_memory;

@@ -1,5 +1,5 @@
-//! Typed functions that other nodes call. `crates/node/src/system/apply.rs` admits and runs each
-//! call.
+//! Typed functions that other nodes call. In `crates/node/src/system/`, `admission.rs` admits each
+//! call and `apply.rs` runs it.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};

@@ -7,6 +7,7 @@ mod calls;
 mod elixir_types;
 mod exports;
 mod first_errors;
+mod imports;
 mod limits;
 #[path = "../../../cluster/tests/cluster/logs.rs"]
 mod logs;
