@@ -9,6 +9,7 @@ mod overload;
 mod pubsub;
 mod servers;
 mod service;
+mod slow_calls;
 
 use std::time::Duration;
 
@@ -42,6 +43,7 @@ async fn rust_api_works_with_elixir() {
     pubsub::every_pool_group_delivers_once(&app, &node).await;
     overload::burst_of_casts_runs_whole(&app).await;
     overload::waiting_calls_are_dropped_or_refused(&app).await;
+    slow_calls::callers_of_a_slow_call_notice_nothing(&app).await;
 }
 
 /// An Elixir node with the modules of `app.exs`.
