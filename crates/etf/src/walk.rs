@@ -84,6 +84,26 @@ impl RawTerm {
             more => Err(DecodeError::Trailing(more)),
         }
     }
+
+    /// As [`walk`](Self::walk), for a list that ends with a list, as `[Module, Function,
+    /// Arguments]` does. The same pass finds the elements of that last list, for which
+    /// [`Walk::elements`] would need a second pass. Only [`Limits::size`] applies, so the term may
+    /// have any depth.
+    ///
+    /// The elements are `None` for a term of another form. They are also `None` if the last list is
+    /// empty or packed, or if either list has arrived in pieces. The cursor reads those lists too.
+    ///
+    /// # Errors
+    /// When the bytes are not one term that takes at most `size` bytes once it is decoded.
+    pub fn walk_with_last_list(
+        &self,
+        size: usize,
+    ) -> Result<(Walk<'_>, Option<Elements>), DecodeError> {
+        match read::check_with_last_list(self, size)? {
+            (last, []) => Ok((Walk::over(self), last)),
+            (_, more) => Err(DecodeError::Trailing(more.len())),
+        }
+    }
 }
 
 /// A cursor over a checked term. It returns one value after another in the order of the wire, and
@@ -231,23 +251,15 @@ impl<'a> Walk<'a> {
     pub fn elements(&mut self) -> Option<Elements> {
         let mut ahead = *self;
         let count = ahead.list().unwrap_or_default();
-        let (begun, mut size) = (ahead.rest, 0_usize);
-        for _ in 0..count {
-            let (rest, decoded) = read::measure(ahead.rest, self.raw).ok()?;
-            (ahead.rest, size) = (rest, size.saturating_add(decoded));
-        }
-        let length = begun.len().saturating_sub(ahead.rest.len());
+        let (elements, rest) = read::elements(ahead.rest, self.raw, count).ok()?;
+        ahead.rest = rest;
         if count == 0 || !ahead.nil() {
             // The list is empty or packed, or has arrived in pieces.
             return Some(self.term()?.as_list()?.into());
         }
 
         *self = ahead;
-        Some(Elements {
-            values: Checked(self.raw.part(begun.get(..length)?)),
-            count,
-            size: size.max(length),
-        })
+        Some(elements)
     }
 
     /// Builds the next value and moves past it. `None` at the end, or if a map in it has a

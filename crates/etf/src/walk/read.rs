@@ -11,9 +11,10 @@ use super::{
     token::{Nothing, show},
 };
 use crate::{
-    DecodeError, Limits, RawTerm,
+    Checked, DecodeError, Elements, Limits, RawTerm,
     fields::{self, Names, OVERHEAD, PART},
     input::Input,
+    tag,
 };
 
 /// Shows the next term if it is within the limits, and returns the bytes after it. If the visitor
@@ -39,15 +40,34 @@ pub(super) fn check<'a>(
     Ok(rest)
 }
 
-/// As [`check`], without limits. Also returns the memory that the term would take if it were
-/// decoded, without its binaries.
-pub(super) fn measure<'a>(
+/// Checks `count` terms without limits. Returns them, and the bytes after them.
+pub(super) fn elements<'a>(
     bytes: &'a [u8],
     raw: &'a RawTerm,
-) -> Result<(&'a [u8], usize), DecodeError> {
-    let mut reader = Reader::new(raw, &Limits::NONE);
-    let (_, rest) = reader.term(bytes, &mut Nothing)?;
-    Ok((rest, Limits::NONE.size.saturating_sub(reader.budget)))
+    count: usize,
+) -> Result<(Elements, &'a [u8]), DecodeError> {
+    Reader::new(raw, &Limits::NONE).elements(bytes, count)
+}
+
+/// As [`check`], with a limit only on the size. If the term is a list whose last element is a list
+/// too, also returns the elements of that inner list.
+pub(super) fn check_with_last_list(
+    raw: &RawTerm,
+    size: usize,
+) -> Result<(Option<Elements>, &[u8]), DecodeError> {
+    let limits = Limits::NONE.with_size(size);
+    let mut reader = Reader::new(raw, &limits);
+    let Some((count, rest)) = reader.list(raw.bytes())? else {
+        return Ok((None, reader.skip(raw.bytes(), 1)?));
+    };
+    let last = reader.skip(rest, count.saturating_sub(1))?;
+    let Some((count, rest)) = reader.list(last)? else {
+        // Skips the last element, and the tail of the list.
+        return Ok((None, reader.skip(last, 2)?));
+    };
+    let (elements, tails) = reader.elements(rest, count)?;
+    let both_end = tails.starts_with(&[tag::NIL, tag::NIL]);
+    Ok((both_end.then_some(elements), reader.skip(tails, 2)?))
 }
 
 /// How the read ended, and the bytes after it.
@@ -312,6 +332,45 @@ impl<'a> Reader<'a, '_> {
     #[inline(never)]
     fn fun(&mut self, bytes: &'a [u8]) -> Read<'a, Infallible> {
         self.term(bytes, &mut Nothing)
+    }
+
+    /// Checks `count` terms, and returns the bytes after them.
+    #[inline(never)]
+    fn skip(&mut self, mut bytes: &'a [u8], count: usize) -> Result<&'a [u8], DecodeError> {
+        for _ in 0..count {
+            (_, bytes) = self.term(bytes, &mut Nothing)?;
+        }
+        Ok(bytes)
+    }
+
+    /// As [`skip`](Self::skip), and also returns the terms.
+    fn elements(
+        &mut self,
+        bytes: &'a [u8],
+        count: usize,
+    ) -> Result<(Elements, &'a [u8]), DecodeError> {
+        let budget = self.budget;
+        let rest = self.skip(bytes, count)?;
+        let length = bytes.len().saturating_sub(rest.len());
+        let elements = Elements {
+            values: Checked(self.raw.part(bytes.get(..length).unwrap_or_default())),
+            count,
+            // The budget doesn't count binaries, and the length does.
+            size: budget.saturating_sub(self.budget).max(length),
+        };
+        Ok((elements, rest))
+    }
+
+    /// If the next value is a list with elements, charges its memory. Returns the number of
+    /// elements, and the bytes from the first one on.
+    fn list(&mut self, bytes: &'a [u8]) -> Result<Option<(usize, &'a [u8])>, DecodeError> {
+        let mut uncounted = usize::MAX;
+        let found = frequent(bytes, self.raw, &mut uncounted, &mut Nothing);
+        let Some((ControlFlow::Continue(Head::List(count)), rest)) = found else {
+            return Ok(None);
+        };
+        self.open(&mut Place::new(), count, true, rest)?;
+        Ok(Some((count, rest)))
     }
 }
 

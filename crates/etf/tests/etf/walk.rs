@@ -367,6 +367,63 @@ fn limits_equal_those_of_decoding() {
 }
 
 #[test]
+fn last_list_has_the_limit_and_the_elements_of_a_plain_walk() {
+    let mut random = Random::seeded();
+    let vectors = release("29").into_iter();
+    let small = vectors.filter(|vector| vector.hex.len() < 2_000);
+    for value in small.filter_map(|vector| bare(&vector.bytes())) {
+        // `[1, [Value, Value]]`
+        let heads = [108, 0, 0, 0, 2, 97, 1, 108, 0, 0, 0, 2];
+        let bytes = [&heads[..], value.bytes(), value.bytes(), &[106, 106]].concat();
+        let raw = with_atoms(bytes.clone());
+        assert!(has_last_list(&raw, usize::MAX));
+        for size in (0..2_000).step_by(24) {
+            has_last_list(&raw, size);
+        }
+        for _ in 0..20 {
+            let mut damaged = bytes.clone();
+            random.damage(&mut damaged, &bytes);
+            has_last_list(&with_atoms(damaged), random.below(4_000));
+        }
+    }
+}
+
+#[test]
+fn term_of_another_form_has_no_last_list() {
+    let one = [108, 0, 0, 0, 1];
+    let forms: [&[&[u8]]; 7] = [
+        // `{[1]}`, `[1]`, `[[]]` and `["a"]`
+        &[&[104, 1], &one, &[97, 1, 106]],
+        &[&one, &[97, 1, 106]],
+        &[&one, &[106, 106]],
+        &[&one, &[107, 0, 1, 97, 106]],
+        // `[[1 | 106]]`, whose last two bytes look like the ends of both lists
+        &[&one, &one, &[97, 1, 97, 106, 106]],
+        // `[[1] | 106]` and `[[1 | [2]]]`
+        &[&one, &one, &[97, 1, 106, 97, 106]],
+        &[&one, &one, &[97, 1], &one, &[97, 2, 106, 106]],
+    ];
+    for form in forms {
+        let raw = with_atoms(form.concat());
+        assert!(raw.walk(&Limits::default()).is_ok(), "{form:?}");
+        assert!(!has_last_list(&raw, usize::MAX), "{form:?}");
+    }
+}
+
+#[test]
+fn size_of_elements_is_their_decoded_memory_or_their_bytes() {
+    let size = |element: &Term| {
+        let raw = RawTerm::from(&Term::list([Term::list([element])]));
+        raw.walk_with_last_list(usize::MAX).unwrap().1.unwrap().size
+    };
+    let numbers = Term::list(1_000..2_000);
+    let raw = RawTerm::from(&numbers);
+    let fits = |size| raw.walk(&Limits::default().with_size(size)).is_ok();
+    assert!(fits(size(&numbers)) && !fits(size(&numbers) - 1));
+    assert_eq!(size(&Term::binary(vec![0; 1_000])), 1_005);
+}
+
+#[test]
 fn expected_values_are_read_by_kind() {
     let pid = trunkline_etf::Pid {
         node: atom!("a@b"),
@@ -443,6 +500,24 @@ fn agrees(raw: &RawTerm, limits: &Limits, name: &str) {
         (Err(_), Err(_)) => {}
         (_, walked) => panic!("{name}: {decoded:?}, but {walked:?} of {:?}", raw.bytes()),
     }
+}
+
+/// Compares `walk_with_last_list` with `walk` and `elements`. Returns whether it has found a list.
+fn has_last_list(raw: &RawTerm, size: usize) -> bool {
+    let plain = raw.walk(&Limits::default().with_depth(usize::MAX).with_size(size));
+    let found = raw.walk_with_last_list(size);
+    assert_eq!(found.is_ok(), plain.is_ok(), "{size}: {:?}", raw.bytes());
+    let Ok((mut walk, Some(last))) = found else {
+        return false;
+    };
+    for _ in 1..walk.list().unwrap() {
+        walk.part().unwrap();
+    }
+    let expected = walk.elements().unwrap();
+    assert!(walk.nil() && walk.is_done());
+    assert_eq!((last.count, last.size), (expected.count, expected.size));
+    assert_eq!(last.values.raw().bytes(), expected.values.raw().bytes());
+    true
 }
 
 /// Checks that it never sees more parts, over all open containers, than there are bytes.
