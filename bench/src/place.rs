@@ -132,10 +132,10 @@ impl Place {
     }
 
     /// Starts the Rust service, and waits for it. `BENCH_SERVICE` names another build of this program.
-    pub(crate) fn start_service(&self, name: &str) -> Result<Process> {
+    pub(crate) fn start_service(&self, name: &str, flavour: Flavour) -> Result<Process> {
         let own = std::env::current_exe()?.into_os_string();
         let mut command = Command::new(std::env::var_os("BENCH_SERVICE").unwrap_or(own));
-        command.args(["peer", "service", Flavour::Multi.name(), name]);
+        command.args(["peer", "service", flavour.name(), name]);
         command.envs(self.tls.iter().map(|options| ("BENCH_TLS", options)));
         let mut process = self.run(command, name.to_owned())?;
         process.until_ready()?;

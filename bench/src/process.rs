@@ -69,6 +69,17 @@ impl Process {
         Ok(number.context("no VmRSS")?.parse()?)
     }
 
+    /// The CPU time of all threads that are alive. `stat` would count only steps of 10 ms.
+    pub(crate) fn cpu_time(&self) -> Result<Duration> {
+        let mut nanoseconds = 0;
+        for thread in std::fs::read_dir(format!("/proc/{}/task", self.id()))? {
+            let times = std::fs::read_to_string(thread?.path().join("schedstat"))?;
+            let running = times.split_whitespace().next();
+            nanoseconds += running.context("an empty schedstat")?.parse::<u64>()?;
+        }
+        Ok(Duration::from_nanos(nanoseconds))
+    }
+
     /// Sends a command.
     pub(crate) fn ask(&mut self, line: &Line) -> Result<()> {
         let stdin = self.stdin.as_mut().context("it is ending")?;
