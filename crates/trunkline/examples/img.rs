@@ -2,6 +2,11 @@
 
 use trunkline::{Bytes, Node, Topology, atom, tokio};
 
+// musl's own allocator is slow, because it maps and unmaps each large binary.
+#[cfg(target_env = "musl")]
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 fn invert(pixels: Bytes) -> Bytes {
     pixels.iter().map(|pixel| !pixel).collect()
 }

@@ -14,6 +14,11 @@ const PUBSUB: &str = "Service.PubSub";
 const LIMIT: Duration = Duration::from_secs(5);
 const DRAIN: Duration = Duration::from_secs(10);
 
+// musl's own allocator is slow, because it maps and unmaps each large binary.
+#[cfg(target_env = "musl")]
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 #[derive(Default)]
 struct Counter(u64);
 
