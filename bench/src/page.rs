@@ -17,13 +17,14 @@ const END: &str = "<!-- end -->";
 pub(crate) fn run(section: &str, report: &str) -> Result<()> {
     let (measured_on, table) = match section {
         "callers" => callers::table(&read(report)?),
+        "paced" => callers::paced_table(&read(report)?),
         "wire" => wire_page::tables(&read(report)?),
         "codec" => codec_page::tables(&read(report)?),
         "agent" => (
             format!("{}; {}", machine::processor(), machine::otp()),
             agent_page::tables(&read(report)?),
         ),
-        other => bail!("there is no section {other:?}: callers, wire, codec, agent"),
+        other => bail!("there is no section {other:?}: callers, paced, wire, codec, agent"),
     };
     let page = fs::read_to_string(PAGE).context(PAGE)?;
     let table = format!("Measured {} on {measured_on}.\n\n{table}", machine::today());
@@ -118,7 +119,7 @@ mod tests {
     #[test]
     fn the_page_has_a_place_for_every_table() {
         let page = fs::read_to_string(PAGE).unwrap();
-        for section in ["callers", "wire", "codec", "agent"] {
+        for section in ["callers", "paced", "wire", "codec", "agent"] {
             replaced(&page, section, "").unwrap();
         }
     }

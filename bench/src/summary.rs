@@ -47,7 +47,7 @@ fn without_spread(cell: &str) -> String {
     median.trim().to_owned()
 }
 
-const EXCERPTS: [Excerpt; 2] = [
+const EXCERPTS: [Excerpt; 3] = [
     Excerpt {
         section: "agent",
         titles: "The agent | cost",
@@ -64,9 +64,19 @@ const EXCERPTS: [Excerpt; 2] = [
         titles: "Per second | Rust service | BEAM node",
         columns: &[0, 1, 2],
         rows: &[
+            "A fuzzy search",
             "1,000 structs and back, `call`",
             "A small map and back, `call`",
             "1 MiB to the service",
+        ],
+    },
+    Excerpt {
+        section: "paced",
+        titles: "CPU time for a request, µs | Rust service | on `current_thread` | BEAM node",
+        columns: &[0, 1, 2, 3],
+        rows: &[
+            "A small map and back, `call`",
+            "A small map and back, `erpc`",
         ],
     },
 ];

@@ -33,7 +33,8 @@ fn callers(rest: &[String]) -> Result<()> {
     let report = report("callers")?;
     let mut bench = built("release");
     shown(bench.args(["callers", "--json"]).arg(&report).args(rest))?;
-    write_table("callers", &report)
+    write_table("callers", &report)?;
+    write_table("paced", &report)
 }
 
 /// The pairs that the table shows.
