@@ -201,6 +201,20 @@ async fn stuck_functions_count_together() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn excess_from_a_skipped_pause_lengthens_no_pause_until_it_is_worked_off() {
+    let budget = Budget::new(8000);
+    let account = budget.account(&atom!("a@h"), FIRST);
+    let mut held = account.charge(40_000);
+    account.skip_pause();
+    for (bytes, times) in [(40_000, 1), (42_000, 4), (9000, 1), (12_000, 8)] {
+        held.set(bytes);
+        let begun = Instant::now();
+        account.pause().await;
+        assert_eq!(begun.elapsed(), PAUSE * times, "{bytes}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn pause_is_as_long_as_the_casts_of_the_last_read_are_large() {
     let budget = Budget::new(1 << 30);
     let account = budget.account(&atom!("a@h"), FIRST);

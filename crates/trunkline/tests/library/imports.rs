@@ -144,4 +144,11 @@ async fn only_a_call_of_the_program_lifts_the_throttle_and_the_log_warns_of_the_
         () = checks => {}
     }
     assert_eq!(logs.with("more than twice max_mailboxes").len(), 1);
+
+    // The call has ended. The link is throttled again, but doesn't stand still.
+    for more in 1..=2 {
+        let to = (&atom!("sink"), service.name());
+        import.client.cast(to, picture()).await.unwrap();
+        until(|| sink.waiting() == PICTURES + more).await;
+    }
 }
