@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use anyhow::Result;
 use tokio::runtime::Runtime;
-use trunkline::{Node, atom};
+use trunkline::{Bytes, Node, atom};
 use trunkline_interop::otp::{Epmd, Otp};
 use trunkline_interop::verb::{Desk, Said};
 use trunkline_interop::wait;
@@ -64,13 +64,14 @@ fn doctor_names_a_rust_node_that_drops_casts_until_they_have_run() -> Result<()>
         .cookie(COOKIE)
         .epmd_port(epmd.port);
     let rust = runtime.block_on(rust.max_mailboxes(4 << 20).start())?;
-    rust.export_blocking("img", "slow", 1, |(_,): (u64,)| GATE.lock().is_ok());
+    rust.export_blocking("img", "slow", 1, |_: Bytes| GATE.lock().is_ok());
     let closed = GATE.lock();
     let sender = Otp::start(&epmd, "b@127.0.0.1", COOKIE, &[])?;
     sender.eval("true = net_kernel:connect_node('img@127.0.0.1'), global:sync()")?;
+    // Each cast counts with about 6 KB.
     let cast = |count: u32| {
         sender.eval(&format!(
-            "[erpc:cast('img@127.0.0.1', img, slow, [N]) || N <- lists:seq(1, {count})], \
+            "[erpc:cast('img@127.0.0.1', img, slow, [<<0:5500/unit:8>>]) || _ <- lists:seq(1, {count})], \
              erpc:call('img@127.0.0.1', erlang, is_alive, [])"
         ))
     };
@@ -95,7 +96,7 @@ fn doctor_names_a_rust_node_that_drops_casts_until_they_have_run() -> Result<()>
 
     // The call waits behind the casts.
     drop(closed);
-    sender.eval("erpc:call('img@127.0.0.1', img, slow, [0])")?;
+    sender.eval("erpc:call('img@127.0.0.1', img, slow, [<<>>])")?;
     let said = doctor()?;
     assert_eq!(said.code, 0, "{}", said.out);
 
