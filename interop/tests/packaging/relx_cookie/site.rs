@@ -163,7 +163,9 @@ impl Site {
         };
         match home {
             Home::Empty | Home::ReadOnly => {}
-            Home::OfExec => drop(run(&mut exec(EARLIER, "true"))?),
+            Home::OfExec => {
+                run(&mut exec(EARLIER, "true"))?;
+            }
             Home::OfOtp => write(&folder.join("home/.erlang.cookie"), INVENTED, 0o400)?,
             Home::Shared => {
                 let other = Process::start(exec(FOREIGN, "sleep 600"), folder.join("other.log"))?;
